@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import closing
 from itertools import count
 from pathlib import Path
 from typing import Any
 
-from attrs import frozen
+from attrs import field, frozen
 
 from bloompy.base.file_errors import exists
 from bloompy.errors import StoreError, UsageError
@@ -25,18 +25,19 @@ from bloompy.runtime.stores.known_stores import KNOWN_STORES
 from bloompy.runtime.stores.members.group_identity import IDENTITY, IDENTITY_SCHEMA, GroupIdentity, identity_in, partition_column
 from bloompy.runtime.stores.store_lock import is_in_use
 from bloompy.runtime.ticks.batch_bisection import DEAD_LETTER_TABLE
-from bloompy.schema import PlainRow
+from bloompy.schema import PlainRow, Schema
 from bloompy_paxos.replication.bootstraps import BOOTSTRAPPED
 from bloompy_paxos.replication.errors import ReplicaDiverged
 from bloompy_paxos.replication.input_logs.formats import INPUT_FORMAT, InputProgress, Open, decode_logged, input_progress_from
 from bloompy_paxos.replication.input_logs.replay import InputReplay
 from bloompy_paxos.replication.log_reader import Decree, LogReader, decrees_in, restored_snapshot
-from bloompy_paxos.replication.state.catalog import MIGRATED_SCHEMA, DeclaredTables, is_internal
+from bloompy_paxos.replication.state.catalog import MIGRATED_SCHEMA, CatalogTable, DeclaredTables, is_internal
 from bloompy_paxos.replication.state.checkpoints import CHECKPOINT, FORMAT, STATE_TABLES, stored_format
 from bloompy_paxos.replication.state.committed import CommittedState
 from bloompy_paxos.replication.state.entries import SESSION, Effects, Piece, Term, decode_command, decode_effects
 from bloompy_paxos.replication.state.table_codecs import ForeignTable, OwnTable, change_of_stored
 from bloompy_paxos.replication.state.tables import PlainTables
+from bloompy_paxos.replication.undeclared_tables import UndeclaredTable, schema_without_declaration
 from bloompy_paxos.rules.sequencer import LOG, ReplicaLog
 
 _LOG = logging.getLogger("bloompy.store")
@@ -56,8 +57,7 @@ class StoppedStore:
         step, now: the number and the time of a replica's last tick.
         founded: the time of the first entry in a replica's log, which tells its history from any other.
         term: the term of a replica's last entry.
-        left_out: the other tables that have rows, but that the program does not declare.
-        is_of_other_version: whether a replica's group had other tables or migrations than the program. Other stores do not record that.
+        undeclared: the other tables that have rows, but that the program does not declare. `tables` has the rows of those with a schema.
     """
 
     identity: GroupIdentity
@@ -67,8 +67,7 @@ class StoppedStore:
     now: float = float("-inf")
     founded: float = 0.0
     term: Term = Term()
-    left_out: tuple[str, ...] = ()
-    is_of_other_version: bool = False
+    undeclared: dict[str, UndeclaredTable] = field(factory=dict)
 
 
 def replica_tables(program: type[Bloom]) -> ProgramTables:
@@ -76,21 +75,23 @@ def replica_tables(program: type[Bloom]) -> ProgramTables:
     return tables_of(program).replaced_by({**tables_of(ReplicaLog), **STATE_TABLES, IDENTITY: IDENTITY_SCHEMA})
 
 
-def rows_in(program: type[Bloom], path: Path) -> tuple[dict[str, list[PlainRow]], list[str]]:
-    """Return the rows of a store, and the names of the tables whose rows the program cannot read.
+def rows_in(program: type[Bloom], path: Path) -> tuple[dict[str, list[PlainRow]], dict[str, Schema | None]]:
+    """Return the rows of a store, and the schemas of the user's tables that the program does not declare, as far as we can read them.
 
     We open a copy, because opening adapts a store to the program.
     """
     with private_copy(path) as (copy, summary):
         has_checkpoint = summary.rows.get(CHECKPOINT)
         if has_checkpoint and stored_format(rows := _load(copy, replica_tables(program))) == FORMAT:
-            return rows, []
+            return rows, {}
     tables = tables_of(program).extended(replica_tables(program))
     known = {*tables, *(name for past in tables.histories.values() for name in past.names)}
     undeclared = [name for name, row_count in summary.rows.items() if row_count and name not in known]
     records = dict.fromkeys(filter(is_migrations_table, undeclared), MIGRATED_SCHEMA)
+    schemas = {name: schema_without_declaration(*summary.columns[name]) for name in undeclared if _is_users(name)}
+    readable = {name: schema for name, schema in schemas.items() if schema is not None}
     with private_copy(path) as (copy, _):
-        return _load(copy, tables.extended(records)), [name for name in undeclared if name not in records]
+        return _load(copy, tables.extended(records | readable)), schemas
 
 
 def _load(path: Path, tables: ProgramTables) -> dict[str, list[PlainRow]]:
@@ -114,16 +115,17 @@ def read_stopped(program: type[Bloom], path: Path, unsealed: bool = False, param
     """
     if exists(path) and is_in_use(os.path.realpath(path)):
         raise StoreError(f"{path} is in use, so its rows may still change", hint="stop its node first")
-    rows, unread = rows_in(program, path)
+    rows, schemas = rows_in(program, path)
     identity = identity_in(rows, str(path)) or GroupIdentity(1, 1, {}, is_replica=False)
+    undeclared = {name: UndeclaredTable(schema, partition_column(identity, [name])) for name, schema in schemas.items()}
     declared = tables_of(program)
     names = [name for name in declared if name != DEAD_LETTER_TABLE]
     [(founded,)] = rows.get(f"{LOG}.founded") or [(0.0,)]
     if (progress := _progress_at_rest(rows)) is not None:
         copied = frozenset(name for name in names if not partition_column(identity, [name, *declared.histories[name].names]))
         records = {name: rows[name] for name in rows if is_migrations_table(name) and name not in declared}
-        tables = {name: rows[name] for name in names if rows.get(name)} | records
-        return StoppedStore(identity, tables, copied.union(records), progress.step, progress.now, founded, left_out=_of_user(unread))
+        tables = {name: rows[name] for name in (*names, *undeclared) if rows.get(name)} | records
+        return StoppedStore(identity, tables, copied.union(records), progress.step, progress.now, founded, undeclared=undeclared)
 
     if stored_format(rows) == INPUT_FORMAT and not unsealed:
         raise _not_sealed(path)
@@ -139,24 +141,24 @@ def read_stopped(program: type[Bloom], path: Path, unsealed: bool = False, param
     tables = {name: list(table.values()) for name in names if (table := state.tables.read(name))}
     codecs = {name: state.codecs[table.number] for name, table in state.progress.catalog.tables.items() if not is_internal(name)}
     copied = frozenset(codec.name for name, codec in codecs.items() if not state.progress.catalog.tables[name].partitioned_by)
-    records, unread = _undeclared_tables(state)
-    return StoppedStore(
-        identity,
-        tables | records,
-        copied.union(records),
-        ticks.step,
-        ticks.now,
-        founded,
-        state.progress.last_term,
-        _of_user(unread),
-        state.would_switch,
-    )
+    tables |= {name: rows[name] for name in undeclared if name in rows}
+    for name, table, foreign_rows in _foreign_tables(state):
+        if is_migrations_table(name) and table.written == str(MIGRATED_SCHEMA):
+            schema: Schema | None = MIGRATED_SCHEMA
+            copied |= {name}
+        elif _is_users(name):
+            schema = schema_without_declaration(table.layout.schema, table.layout.columns)
+            undeclared[name] = UndeclaredTable(schema, table.partitioned_by)
+        else:
+            continue
+        if schema is not None:
+            decoded = OwnTable(table, name, schema).decode(change_of_stored(table.number, foreign_rows))
+            tables[name] = [row for row in decoded.values() if row is not None]
+    return StoppedStore(identity, tables, copied, ticks.step, ticks.now, founded, state.progress.last_term, undeclared)
 
 
-def _undeclared_tables(state: CommittedState) -> tuple[dict[str, list[PlainRow]], list[str]]:
-    """Find a replica's tables that have rows but no declaration. Return the records of migrations, and the names of the others."""
-    records = {}
-    unread = []
+def _foreign_tables(state: CommittedState) -> Iterator[tuple[str, CatalogTable, dict[bytes, bytes]]]:
+    """Yield a replica's tables that have rows but no declaration, with their names and their encoded rows."""
     for name, table in state.progress.catalog.tables.items():
         codec = state.codecs[table.number]
         if codec.name or not isinstance(codec, ForeignTable):
@@ -164,17 +166,13 @@ def _undeclared_tables(state: CommittedState) -> tuple[dict[str, list[PlainRow]]
         for change in state.progress.ticks.pending:
             if change.table == table.number:
                 codec.keep(change)
-        if codec.rows and is_migrations_table(name) and table.written == str(MIGRATED_SCHEMA):
-            decoded = OwnTable(table, name, MIGRATED_SCHEMA).decode(change_of_stored(table.number, codec.rows))
-            records[name] = [row for row in decoded.values() if row is not None]
-        elif codec.rows:
-            unread.append(name)
-    return records, unread
+        if codec.rows:
+            yield name, table, codec.rows
 
 
-def _of_user(tables: list[str]) -> tuple[str, ...]:
-    """Return the names without those of bloompy's own tables."""
-    return tuple(name for name in tables if not is_internal(name) and name not in (DEAD_LETTER_TABLE, BOOTSTRAPPED, KNOWN_STORES))
+def _is_users(table: str) -> bool:
+    """Return whether a stored table holds the user's rows, as opposed to bloompy's own."""
+    return not (is_internal(table) or is_migrations_table(table) or table in (DEAD_LETTER_TABLE, BOOTSTRAPPED, KNOWN_STORES))
 
 
 def _not_sealed(path: Path) -> UsageError:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from itertools import product
 from pathlib import Path
 from random import Random
@@ -15,7 +16,7 @@ from bloompy_paxos import replicated
 from tests.campaigns.seeds import Seeds
 from tests.groups import served_programs as programs
 from tests.groups.served_groups import ITEMS, PROGRAMS, Group, refused
-from tests.paxos.backups.disasters import done, run
+from tests.paxos.backups.disasters import done
 
 pytestmark = pytest.mark.slow
 
@@ -27,7 +28,7 @@ class Cents(programs.Store):
 
     @migration
     def in_cents(self):
-        self.item <+- ((i.key, self.factor * i.value) for i in self.item)
+        self.item < +-((i.key, self.factor * i.value) for i in self.item)
 
 
 class Seeded(programs.Store):
@@ -35,7 +36,7 @@ class Seeded(programs.Store):
 
     @bootstrap(once=True)
     def in_cents(self):
-        self.item <+- ((i.key, self.factor * i.value) for i in self.item)
+        self.item < +-((i.key, self.factor * i.value) for i in self.item)
 
 
 class Trigger(Bloom):
@@ -52,7 +53,7 @@ class Modular(programs.Store):
 
     @rule
     def convert(self):
-        self.item <+- ((i.key, self.factor * i.value) for d in self.trigger.due for i in self.item)
+        self.item < +-((i.key, self.factor * i.value) for d in self.trigger.due for i in self.item)
 
 
 class Configured(programs.Store):
@@ -96,7 +97,9 @@ FIRST_CASES = [
     Case("plain stores", "Modular", (0, 1), False, "Split"),
 ]
 SOURCES = ("online backup", "plain stores", "sealed stores", "unsealed stores")
-ALL_CASES = [Case(*values) for values in product(SOURCES, ("Cents", "Seeded", "Modular"), ((0,), (1,), (0, 1)), (True, False), ("Split", "Both"))]
+ALL_CASES = [
+    Case(*values) for values in product(SOURCES, ("Cents", "Seeded", "Modular"), ((0,), (1,), (0, 1)), (True, False), ("Split", "Both"))
+]
 
 
 def target(case: Case, shape: str) -> str:
@@ -182,15 +185,61 @@ def test_rows_cannot_move_while_only_some_partitions_have_run_their_bootstrap_ru
     assert "partition 1 of 2 has not run @bootstrap" in output
 
 
-def test_an_earlier_class_cannot_drop_what_a_migration_has_filled(tmp_path: Path) -> None:
-    with half_deployed(tmp_path / "old", Both, programs.BothAuditing) as group:
-        group.items()
-        done("group", "backup", f"{PROGRAMS}:Both", tmp_path / "backup", "--group", group.address)
-    assert "audit_all would not run again" in refused("group", "restore", f"{PROGRAMS}:Both", tmp_path / "backup", "--into", tmp_path / "new")
+def old_group(folder: Path, source: str, later: type[Bloom]) -> tuple[str, Path]:
+    """Leave the stores or the backup of a group whose partitions all run a later version. Return the command that reads them, and its source."""
+    with Group.new(folder / "old", partitions=2, replicas=1) as group:
+        group.start(later)
+        group.fill()
+        if source == "online backup":
+            done("group", "backup", f"{PROGRAMS}:Both", folder / "backup", "--group", group.address)
+            return "restore", folder / "backup"
+        if source == "sealed stores":
+            done("group", "seal", "--group", group.address)
+    return "repartition", folder / "old"
 
 
-def test_without_replicas_the_command_warns_of_such_a_table(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
-    with half_deployed(tmp_path / "old", Split, programs.SplitAuditing) as group:
-        group.items()
-    output = run("group", "repartition", f"{PROGRAMS}:Split", tmp_path / "old", "--into", tmp_path / "new").output
-    assert "will not run the migration audit_all again" in output + caplog.text
+@dataclass(frozen=True)
+class Mark:
+    key: str
+
+
+class Logging(programs.Store):
+    logged = table("value: int, key: str -> twice: int", durable=True)
+
+    @rule
+    def log(self):
+        self.logged <= ((p.value, p.key, 2 * p.value) for p in self.put)
+
+
+class Marking(programs.Store):
+    marked = table("key -> mark: Mark", durable=True)
+
+    @rule
+    def mark(self):
+        self.marked <= ((p.key, Mark(p.key)) for p in self.put)
+
+
+def shaped(program: type[Bloom], is_replicated: bool) -> type[Bloom]:
+    return partitioned(replicated(program, **programs.LOG) if is_replicated else program, by="put.key")
+
+
+@pytest.mark.parametrize("new_shape", ["Split", "Both"])
+@pytest.mark.parametrize("source", ["online backup", "plain stores", "sealed stores"])
+def test_a_table_that_the_class_lacks_keeps_its_rows(source: str, new_shape: str, tmp_path: Path) -> None:
+    command, stores = old_group(tmp_path, source, shaped(Logging, source != "plain stores"))
+    done("group", command, f"{PROGRAMS}:{new_shape}", stores, "--into", tmp_path / "new")
+    with Group(tmp_path / "new") as group:
+        group.start(getattr(programs, new_shape))
+        assert group.items() == ITEMS
+    with Group(tmp_path / "new") as group:
+        group.start(shaped(Logging, new_shape == "Both"))
+        assert group.items() == ITEMS
+        for node in group.nodes.values():
+            assert node.program.logged.rows() == {(item.value, item.key, 2 * item.value) for item in node.program.item}
+
+
+@pytest.mark.parametrize("source", ["online backup", "plain stores"])
+@pytest.mark.parametrize(("later", "partitions", "obstacle"), [(Logging, 3, "number of partitions"), (Marking, 2, "your classes")])
+def test_such_a_table_is_never_left_out(source: str, later: type[Bloom], partitions: int, obstacle: str, tmp_path: Path) -> None:
+    command, stores = old_group(tmp_path, source, shaped(later, source != "plain stores"))
+    assert obstacle in refused("group", command, f"{PROGRAMS}:Both", stores, "--partitions", partitions, "--into", tmp_path / "new")

@@ -13,11 +13,11 @@ from __future__ import annotations
 import json
 import os
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
-from attrs import frozen
+from attrs import field, frozen
 
 from bloompy.base.file_errors import is_regular_file, naming_file
 from bloompy.base.os_compat import file_locks, portable_os
@@ -25,6 +25,7 @@ from bloompy.errors import StoreError, UsageError
 from bloompy.runtime.stores.atomic_files import new_file, temporary_directory
 from bloompy.runtime.stores.error_translation import translating_errors
 from bloompy.runtime.stores.extension_notes import NOTE
+from bloompy.runtime.stores.migration.table_renames import note_about
 from bloompy.runtime.stores.recovery import open_file
 from bloompy.runtime.stores.store_lock import is_in_use
 
@@ -47,6 +48,7 @@ class StoreSummary:
         program: the class that opened the store last, or "" if the store does not record it.
         version: the version of bloompy that opened the store last, or "" if the store does not record it.
         extensions: the names of the user's classes without which the store's server does not start. A replica's store lists none.
+        columns: for each table, the text of its schema without type aliases, and its columns in the order of a row, if that is recorded.
     """
 
     path: str
@@ -55,6 +57,7 @@ class StoreSummary:
     program: str
     version: str
     extensions: tuple[str, ...] = ()
+    columns: Mapping[str, tuple[str, Sequence[str]]] = field(factory=dict, repr=False)
 
 
 def check(path: str | os.PathLike[str]) -> StoreSummary:
@@ -143,15 +146,18 @@ def _copy_once(shown_path: str, name: str, copy: Path) -> StoreSummary:
     main = open_file(str(copy), str(copy))
     try:
         notes = {note: json.loads(value) for note, value in main.all("SELECT name, value FROM notes")}
-        tables = main.all("SELECT name, id FROM collections WHERE schema NOT LIKE 'renamed to %' ORDER BY name")
+        tables = main.all("SELECT name, id, schema FROM collections WHERE schema NOT LIKE 'renamed to %' ORDER BY name")
     finally:
         main.close()
     row_counts = {}
-    for table, number in tables:
+    columns = {}
+    for table, number, schema in tables:
         row_counts[table], _ = main.seal.sums.get(number, (0, 0))
+        columns[table] = note_about(notes, "types", table, schema) or schema, note_about(notes, "order", table, schema) or ()
     # The note lists the class of the program first, and then its base classes.
     program = next(iter(notes.get("program", ())), "")
-    return StoreSummary(shown_path, row_counts, copy.stat().st_size, program, str(notes.get("bloompy", "")), tuple(notes.get(NOTE, ())))
+    version = str(notes.get("bloompy", ""))
+    return StoreSummary(shown_path, row_counts, copy.stat().st_size, program, version, tuple(notes.get(NOTE, ())), columns)
 
 
 def _copy_file(shown_path: str, source: str, target: str) -> None:

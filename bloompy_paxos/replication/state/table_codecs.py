@@ -20,7 +20,7 @@ from bloompy.runtime.stores.migration.field_changes import ambiguity_check
 from bloompy.runtime.stores.migration.schema_changes import MIGRATION_HINT, SchemaMigration
 from bloompy.runtime.transports.value_codec import unpack
 from bloompy.schema import Key, PlainRow, Schema
-from bloompy_paxos.replication.state.catalog import Catalog, CatalogTable, DeclaredTables, with_copied_tables
+from bloompy_paxos.replication.state.catalog import Catalog, CatalogTable, DeclaredTables, with_undeclared_tables
 from bloompy_paxos.replication.state.entries import Change
 from bloompy_paxos.replication.state.row_codecs import KeyCodec, StrictCodec, plain_rows, split_values
 
@@ -182,9 +182,14 @@ class ForeignTable:
 type TableCodec = OwnTable | ForeignTable
 
 
-def first_tables(declared: DeclaredTables, undeclared: Mapping[str, Schema] = {}) -> tuple[Catalog, dict[str, OwnTable]]:
-    """Return the catalog of a group that begins with this version, and the codec of each table. It keeps `undeclared` too."""
-    catalog = with_copied_tables(declared.catalog_after(Catalog(), set()), undeclared)
+def first_tables(
+    declared: DeclaredTables, undeclared: Mapping[str, Schema] = {}, partition_columns: Mapping[str, str] = {}
+) -> tuple[Catalog, dict[str, OwnTable]]:
+    """Return the catalog of a group that begins with this version, and the codec of each table.
+
+    The group also keeps the tables in `undeclared`, of which those in `partition_columns` are partitioned.
+    """
+    catalog = with_undeclared_tables(declared.catalog_after(Catalog(), set()), undeclared, partition_columns)
     schemas = {**declared.schemas, **undeclared}
     return catalog, {name: OwnTable(table, name, schemas[name]) for name, table in catalog.tables.items()}
 

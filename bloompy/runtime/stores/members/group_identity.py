@@ -134,7 +134,10 @@ def checked_identity(
             places = [f"is partitioned by {key}" if key else "is copied to each partition" for key in (stored_key, own_key)]
             raise GroupMismatch(f"in {place}, the table {name} {places[0]}, but in this program it {places[1]}", hint=_REPARTITION)
     store_name = "" if adopt else stored.store_name
-    return msgspec.structs.replace(own, origin=stored.origin, store_name=store_name, witnessed=stored.witnessed).as_written()
+    # A table that this version lacks keeps its rows, so the version that declares it again must find its partition key, too.
+    names = {name for table in tables for name in (table, *tables.histories[table].names)}
+    keys = {name: key for name, key in stored.keys.items() if name not in names and not own.is_replica} | own.keys
+    return msgspec.structs.replace(own, keys=keys, origin=stored.origin, store_name=store_name, witnessed=stored.witnessed).as_written()
 
 
 def partition_column(identity: GroupIdentity, names: Sequence[str]) -> str:

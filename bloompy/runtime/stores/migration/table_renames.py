@@ -145,10 +145,11 @@ def plan(place: str, tables: Mapping[str, Schema], stored: Mapping[str, StoredTa
         check_orphans(place, tables, own_filled, declared)
     origins = []
     for name, source in sources.items():
-        order = _noted(notes, "order", source, stored) or ()
+        stored_schema = stored[source].schema if source else ""
+        order = note_about(notes, "order", source, stored_schema) or ()
         schema_changed = source and (stored[source].schema != str(tables[name]) or (order and order != list(tables[name].names)))
         added = dict(pasts[name].added) if name in pasts else {}
-        plain = _noted(notes, "types", source, stored) or ""
+        plain = note_about(notes, "types", source, stored_schema) or ""
         migration = plan_migration(place, name, stored[source].schema, tables[name], added, plain, order) if schema_changed else None
         origins.append(TableOrigin(name, tables[name], source, migration))
     # A program without durable tables does not become the owner of the store.
@@ -161,10 +162,10 @@ def plan(place: str, tables: Mapping[str, Schema], stored: Mapping[str, StoredTa
     return TableRenamePlan(tuple(origins), new_notes)
 
 
-def _noted(notes: Notes, kind: str, table: str, stored: Mapping[str, StoredTable]) -> Any:
+def note_about(notes: Notes, kind: str, table: str, stored_schema: str) -> Any:
     """Return a note about a stored table, or None. A note is valid only if it was made for the schema that is stored now."""
     schema, note = notes.get(kind, {}).get(table, ("", None))
-    return note if table and schema == stored[table].schema else None
+    return note if schema == stored_schema else None
 
 
 def _find_sources(
