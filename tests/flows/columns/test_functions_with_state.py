@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from bloompy.errors import MisleadingRule
 from bloompy_mr.flows.job_runner import FlowJobRunner
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
@@ -12,7 +13,7 @@ from tests.flows.inprocess import InProcess
 pytest.importorskip("pyarrow")
 
 PROGRAM = """
-import collections, functools, operator, sqlite3, threading
+import bisect, collections, functools, heapq, operator, sqlite3, threading
 from dataclasses import dataclass
 from bloompy import interface, rule
 from bloompy_mr import Flow, files
@@ -59,6 +60,25 @@ def number(value):
 def position(value, earlier=[]):
     earlier.append(value)
     return len(earlier)
+
+HEAP, HEAPS, SORTED, ALIASED = [], dict(a=[]), [], []
+
+def pushed(value):
+    heapq.heappush(HEAP, value)
+    return len(HEAP)
+
+def pushed_inside(value):
+    heapq.heappush(HEAPS["a"], value)
+    return len(HEAPS["a"])
+
+def ranked(value):
+    bisect.insort(SORTED, value)
+    return bisect.bisect(SORTED, value)
+
+def aliased(value):
+    values = ALIASED
+    values += [value]
+    return len(values)
 
 def rated(n):
     return n * getattr(SETTINGS, "rate", 1)
@@ -138,6 +158,17 @@ def test_a_function_with_state_goes_by_rows(program, function):
     query = f"({function}(r.n), {function}(r.n + 5)) for r in self.data"
     steps_with_the_result_of_a_tick(program, query)
     assert "keeps state" in steps_with_the_result_of_a_tick(program, query, small=0)[-1].why_by_rows
+
+
+@pytest.mark.parametrize(("function", "variable"), [("pushed", "HEAP"), ("pushed_inside", "HEAPS"), ("ranked", "SORTED"), ("aliased", "ALIASED")])
+@pytest.mark.parametrize("options", [{}, {"small": 0}])
+def test_state_that_the_code_does_not_show_is_refused_by_columns(program, function, variable, options):
+    query = f"(r.n, {function}(r.n)) for r in self.data"
+    with pytest.raises(MisleadingRule, match=f"keeps state in {variable}"):
+        program(query).Query().run(**options)
+    flow = program(query).Query()
+    flow.tick()
+    assert len(set(flow.out)) == ROWS
 
 
 def test_a_function_that_changes_only_its_own_objects_goes_by_columns(program):
