@@ -1,17 +1,17 @@
 """Refuses CSV files and JSON lines with a line of totals that would count as a record.
 
-It looks at the first record and the last lines of each file. A compressed file allows no seeking, so it is decompressed to its end.
+It looks at the first record and the last lines of each file. A run does that before it begins, except for compressed files. They allow no
+seeking, so the task that reads such a file checks it when it gets to the end.
 """
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from itertools import islice
 from typing import Any
 
 import msgspec
+from attrs import evolve, frozen
 from msgspec.structs import replace
 
 from bloompy.language.analysis.dependencies import expressions
@@ -26,7 +26,7 @@ from bloompy_mr.flows.formats.jsonl import JsonLinesReader
 from bloompy_mr.flows.formats.partitioned_reader import PartitionedReader
 from bloompy_mr.flows.formats.reader import RowShape
 from bloompy_mr.flows.formats.summary_lines import is_total_label, lines_of_totals, mentions_totals
-from bloompy_mr.flows.formats.text_pieces import pieces
+from bloompy_mr.flows.formats.text_pieces import TextPiece, pieces
 from bloompy_mr.flows.formats.type_conversion import Parse, from_texts, from_values, parse_values
 from bloompy_mr.io.file_systems import TaskFileSystem, files_of
 from bloompy_mr.io.splits import Split
@@ -35,33 +35,64 @@ _END_BYTES = 8 << 10
 _decode_object = msgspec.json.Decoder(dict[str, Any]).decode
 
 
-def check_no_totals(program: nodes.Program, data_set: DataSetFiles, secret: FsSecret) -> None:
-    """Raise InputError for a line of totals, unless a rule names its label, and so deals with it."""
+@frozen
+class TotalsCheck:
+    """Checks the ends of one file.
+
+    Attributes:
+        named_labels: the labels such as "total" that the rules mention, in lower case. We assume that they deal with these lines.
+    """
+
+    named_labels: tuple[str, ...]
+
+    def __call__(self, reader: CsvReader | JsonLinesReader, first: TextPiece, last: Sequence[TextPiece]) -> None:
+        """Raise InputError for a line of totals, given the first piece of a file and its last pieces."""
+        if error := self.error_for(reader, first, last):
+            raise error
+
+    def error_for(self, reader: CsvReader | JsonLinesReader, first: TextPiece, last: Sequence[TextPiece]) -> InputError | None:
+        """Return the error for a line of totals, if the file has one."""
+        totals = _csv_totals(reader, first, last) if isinstance(reader, CsvReader) else _json_totals(reader, first, last)
+        for fields in totals:
+            if not any(label in field.lower() for field in fields for label in self.named_labels):
+                message = f"{reader.shape.name(first.split.path)} has a line of totals, which would count as a record: {fields!r:.200}"
+                hint = "remove the line; if it is a record, or your rules leave it out, declare check_totals=False"
+                return InputError(message, hint=hint)
+        return None
+
+
+def with_totals_checked(program: nodes.Program, data_set: DataSetFiles, secret: FsSecret) -> DataSetFiles:
+    """Raise InputError if a plain file has a line of totals. Return the files with a reader that does so for compressed ones."""
     constants = [node.value for rule in program.rules for node in expressions(rule.query) if isinstance(node, nodes.Const)]
     texts = [item for value in constants for item in (value if isinstance(value, tuple | frozenset) else [value]) if isinstance(item, str)]
-    named_labels = [text.lower() for text in texts if is_total_label(text)]
-    for path, fields in _totals(data_set, secret):
-        if not any(label in field.lower() for field in fields for label in named_labels):
-            message = f"{path} has a line of totals, which would count as a record: {fields!r:.200}"
-            raise InputError(message, hint="remove the line; if it is a record, or your rules leave it out, declare check_totals=False")
-
-
-def _totals(data_set: DataSetFiles, secret: FsSecret) -> Iterator[tuple[str, list[str]]]:
-    """Yield the path and the fields of each line of totals."""
+    check = TotalsCheck(tuple(sorted({text.lower() for text in texts if is_total_label(text)})))
     splits = sorted((piece for placed in data_set.splits for piece in placed.split.pieces), key=lambda split: split.start)
     for path, last in {split.path: split for split in splits}.items():
         reader = data_set.reader.stored_in(path).reader if isinstance(data_set.reader, PartitionedReader) else data_set.reader
-        with suppress(InputError, OSError):  # A run reads only what it needs, and reports the errors in that itself.
-            if isinstance(reader, CsvReader):
-                yield from ((reader.shape.name(path), fields) for fields in _csv_totals(reader, files_of(path, secret), last))
-            elif isinstance(reader, JsonLinesReader):
-                yield from ((reader.shape.name(path), fields) for fields in _json_totals(reader, files_of(path, secret), last))
+        if isinstance(reader, CsvReader | JsonLinesReader) and not last.form.packing:
+            _check_plain_file(check, reader, files_of(path, secret), last)
+    has_compressed_files = any(split.form.packing for split in splits)
+    return evolve(data_set, reader=data_set.reader.with_ends_check(check)) if has_compressed_files else data_set
 
 
-def _csv_totals(reader: CsvReader, files: TaskFileSystem, last: Split) -> Iterator[list[str]]:
-    """Yield the fields of each line of totals in a CSV file. `last` is the file's last split."""
-    layout = reader.layout(files, last)
-    lines = _first_and_last_lines(files, last, layout.begin)
+def _check_plain_file(check: TotalsCheck, reader: CsvReader | JsonLinesReader, files: TaskFileSystem, last: Split) -> None:
+    """Read only the ends of an uncompressed file, and check them. `last` is the file's last split."""
+    size = last.start + last.length
+    start = max(size - _END_BYTES, 0)
+    error = None
+    with suppress(InputError, OSError):  # A run reads only what it needs, and reports the errors in that itself.
+        if last_pieces := list(pieces(files, replace(last, start=start, length=size - start, more=()))):
+            begin = reader.layout(files, last).begin if isinstance(reader, CsvReader) else 0
+            beginning = pieces(files, replace(last, start=begin, length=1, more=())) if start else ()
+            error = check.error_for(reader, next(iter(beginning), last_pieces[0]), last_pieces)
+    if error:
+        raise error
+
+
+def _csv_totals(reader: CsvReader, first: TextPiece, last: Sequence[TextPiece]) -> Iterator[list[str]]:
+    """Yield the fields of each line of totals in a CSV file."""
+    layout = reader.layout(first.files, first.split)
+    lines = _first_and_last_lines(first, last, layout.begin)
 
     def is_record(line: str) -> bool:
         return kind_of_line(line, layout) is LineKind.RECORD
@@ -75,9 +106,9 @@ def _csv_totals(reader: CsvReader, files: TaskFileSystem, last: Split) -> Iterat
                 yield fields
 
 
-def _json_totals(reader: JsonLinesReader, files: TaskFileSystem, last: Split) -> Iterator[list[str]]:
-    """Yield the fields of each line of totals in a file of JSON lines, as they would be written in CSV. `last` is the file's last split."""
-    lines = _first_and_last_lines(files, last, 0)
+def _json_totals(reader: JsonLinesReader, first: TextPiece, last: Sequence[TextPiece]) -> Iterator[list[str]]:
+    """Yield the fields of each line of totals in a file of JSON lines, as they would be written in CSV."""
+    lines = _first_and_last_lines(first, last, 0)
     first_object = next(_objects(lines), {})
     last_object = next(_objects(reversed(lines)), {})
     lacks_first_field = bool(first_object) and not _as_text(last_object.get(next(iter(first_object))))
@@ -107,17 +138,13 @@ def _as_text(value: object) -> str:
     return "" if value is None else str(value)
 
 
-def _first_and_last_lines(files: TaskFileSystem, last: Split, begin: int) -> list[str]:
-    """Return the line at the byte offset `begin`, and the lines at the end of a file. `last` is the file's last split."""
-    start = 0 if last.form.packing else max(last.start + last.length - _END_BYTES, 0)
-    ending = replace(last, start=start, length=last.start + last.length - start, more=())
-    last_pieces = list(deque(pieces(files, ending), 2))
-    if last_pieces and last_pieces[0].chunk.start > begin:
-        beginning = last if last.form.packing else replace(last, start=0, length=begin + 1, more=())
-        first_lines = [line for piece in islice(pieces(files, beginning), 1) for line in piece.after(begin).lines[:1]]
-    else:
-        first_lines = []
-    return first_lines + [line for piece in last_pieces for line in piece.after(begin).lines]
+def _first_and_last_lines(first: TextPiece, last: Sequence[TextPiece], begin: int) -> list[str]:
+    """Return the line at the byte offset `begin`, which is in the piece `first`, and the lines at the end of the file."""
+    ending = "".join(body.text for piece in last if (body := piece.after(begin)).chunk.data)
+    cut = ending.rfind("\n", 0, max(len(ending) - _END_BYTES, 0)) + 1
+    has_first_line = not cut and last[0].chunk.start <= begin
+    first_lines = [] if has_first_line else [first.after(begin).text.partition("\n")[0]]
+    return first_lines + ending[cut:].split("\n")[:-1]
 
 
 def _is_skipped(shape: RowShape, parser_for: Callable[[Any], Parse], fields: Sequence[Any]) -> bool:

@@ -85,24 +85,27 @@ def is_like(found, expected):
     return expected in found if isinstance(expected, str) else found == expected
 
 
-@pytest.mark.parametrize(("records", "options", "expected"), [
-    ("a,9 b,10 Total,19", {}, "sales.csv has a line of totals"),
-    ("Total,19 a,9 b,10", {}, "line of totals"),
-    ("a,1 b,2 Subtotal,3 c,4 d,5", {}, "line of totals"),
-    ("a,9 b,10 Total,19 , Average,9", {}, "line of totals"),
-    ("a,9 b,10 c,1 ,20", {}, "line of totals"),
-    ("a,9 b,10 Total,19", {"name": "sales.csv.gz"}, "line of totals"),
-    ("a,9 b,10 Total,19", {"name": "sales/year=2024/a.csv", "declaration": '"year: int, item, price: int"'}, "line of totals"),
-    pytest.param("a,1 " * 3000 + "Sum:,3000", {}, "line of totals", id="long"),
-    pytest.param("Sum:,3000 " + "a,1 " * 3000, {}, "line of totals", id="long, at the top"),
-    pytest.param("a,1 " * 3000 + ",3000", {}, "line of totals", id="long, without a label"),
-    ("a,9 b,10 Total,19", {"declaration": f"{TYPED}, check_totals=False"}, [38]),
-    ("a,9 b,10 Total,19", {"query": f"{SUM} if s.item != 'Total'"}, [19]),
-    ("a,9 b,10 Sum,19", {"query": f"{SUM} if s.item != 'summer'"}, "line of totals"),
-    ("1,9 2,10 Total,19", {"declaration": '"item: int, price: int", bad=0.5'}, [19]),
-    ("Shell,9 BP,10 Total,12", {}, [31]),
-    ("a,9 b,10 c,19", {}, [38]),
-])
+@pytest.mark.parametrize(
+    ("records", "options", "expected"),
+    [
+        ("a,9 b,10 Total,19", {}, "sales.csv has a line of totals"),
+        ("Total,19 a,9 b,10", {}, "line of totals"),
+        ("a,1 b,2 Subtotal,3 c,4 d,5", {}, "line of totals"),
+        ("a,9 b,10 Total,19 , Average,9", {}, "line of totals"),
+        ("a,9 b,10 c,1 ,20", {}, "line of totals"),
+        ("a,9 b,10 Total,19", {"name": "sales.csv.gz"}, "line of totals"),
+        ("a,9 b,10 Total,19", {"name": "sales/year=2024/a.csv", "declaration": '"year: int, item, price: int"'}, "line of totals"),
+        pytest.param("a,1 " * 3000 + "Sum:,3000", {}, "line of totals", id="long"),
+        pytest.param("Sum:,3000 " + "a,1 " * 3000, {}, "line of totals", id="long, at the top"),
+        pytest.param("a,1 " * 3000 + ",3000", {}, "line of totals", id="long, without a label"),
+        ("a,9 b,10 Total,19", {"declaration": f"{TYPED}, check_totals=False"}, [38]),
+        ("a,9 b,10 Total,19", {"query": f"{SUM} if s.item != 'Total'"}, [19]),
+        ("a,9 b,10 Sum,19", {"query": f"{SUM} if s.item != 'summer'"}, "line of totals"),
+        ("1,9 2,10 Total,19", {"declaration": '"item: int, price: int", bad=0.5'}, [19]),
+        ("Shell,9 BP,10 Total,12", {}, [31]),
+        ("a,9 b,10 c,19", {}, [38]),
+    ],
+)
 def test_lines_of_totals(outcome, records, options, expected):
     assert is_like(outcome(table(records), **options), expected)
 
@@ -127,6 +130,14 @@ def test_a_line_of_totals_in_a_large_compressed_file(outcome):
     assert "line of totals" in outcome(table(f"{records} Total,9000"), name="sales.csv.gz")
 
 
+@pytest.mark.parametrize("name", ["sales.csv.gz", "sales/year=2024/a.csv.gz"])
+@pytest.mark.parametrize(("before", "after"), [("Sum:,70000", ""), ("", "Sum:,70000"), ("", "")])
+def test_the_task_that_reads_a_compressed_file_checks_its_ends(outcome, name, before, after):
+    declaration = '"year: int, item, price: int"' if "year" in name else TYPED
+    found = outcome(table(f"{before} {'apple,1 ' * 70000} {after}"), declaration, name=name)
+    assert "line of totals" in found if before or after else found == [70000]
+
+
 def test_a_line_of_totals_in_any_of_many_files(outcome):
     Path("sales").mkdir()
     for day in range(30):
@@ -134,12 +145,15 @@ def test_a_line_of_totals_in_any_of_many_files(outcome):
     assert "last.csv has a line of totals" in outcome(table("a,9 b,10 Total,19"), name="sales/last.csv")
 
 
-@pytest.mark.parametrize(("name", "text", "expected"), [
-    ("sales.csv", table("a,9"), "compares a text with an int"),
-    ("sales.jsonl", '{"item": "a", "price": "9"}\n', "compares a text with an int"),
-    ("sales/price=9/a.jsonl", '{"item": "a"}\n', "compares a text with an int"),
-    ("sales.jsonl", '{"item": "a", "price": 9}\n', ["a"]),
-])
+@pytest.mark.parametrize(
+    ("name", "text", "expected"),
+    [
+        ("sales.csv", table("a,9"), "compares a text with an int"),
+        ("sales.jsonl", '{"item": "a", "price": "9"}\n', "compares a text with an int"),
+        ("sales/price=9/a.jsonl", '{"item": "a"}\n', "compares a text with an int"),
+        ("sales.jsonl", '{"item": "a", "price": 9}\n', ["a"]),
+    ],
+)
 def test_texts_are_not_compared_with_numbers(outcome, name, text, expected):
     assert is_like(outcome(text, UNTYPED, "s.item for s in self.sales if s.price == 9", name), expected)
 
@@ -181,12 +195,15 @@ def test_half_a_character_matters_only_in_a_field_that_is_read(outcome, half):
 
 
 @pytest.mark.parametrize("outcome", ["rows"], indirect=True)
-@pytest.mark.parametrize(("function", "expected"), [
-    ("is_new", "keeps state in SEEN"),
-    ("number", "keeps state in NUMBERS"),
-    ("ticket", "keeps state in TICKETS"),
-    ("thrown", "keeps state in DICE"),
-    ("cached", [20]),
-])
+@pytest.mark.parametrize(
+    ("function", "expected"),
+    [
+        ("is_new", "keeps state in SEEN"),
+        ("number", "keeps state in NUMBERS"),
+        ("ticket", "keeps state in TICKETS"),
+        ("thrown", "keeps state in DICE"),
+        ("cached", [20]),
+    ],
+)
 def test_the_tasks_of_a_job_share_no_state(outcome, function, expected):
     assert is_like(outcome(table("a,1 " * 20), query=f"{SUM} if {function}(s.item)", small=0, split_bytes=30, work="work"), expected)

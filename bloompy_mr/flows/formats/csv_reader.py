@@ -34,15 +34,15 @@ from bloompy_mr.flows.formats.csv_layout import (
 from bloompy_mr.flows.formats.csv_non_records import is_skipped, may_have_non_records, with_declaration
 from bloompy_mr.flows.formats.csv_quotes import fields_with_text_after_quote, has_escaped_quotes, is_well_quoted
 from bloompy_mr.flows.formats.multiline_csv import MultilinePiece, multiline_pieces
-from bloompy_mr.flows.formats.reader import Bad, RawRecords, Reader, RowBatch, RowShape
-from bloompy_mr.flows.formats.text_pieces import TextPiece, pieces
+from bloompy_mr.flows.formats.reader import Bad, EndsCheck, RawRecords, Reader, RowBatch, RowShape
+from bloompy_mr.flows.formats.text_pieces import TextPiece, pieces, with_ends_checked
 from bloompy_mr.flows.formats.type_conversion import RecordProblem
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.line_reader import END, chunks_in
 from bloompy_mr.io.splits import Split
 
 
-@later_fields(unread=frozenset(), _unchecked=frozenset(), keeps_empty=False)
+@later_fields(unread=frozenset(), _unchecked=frozenset(), keeps_empty=False, ends_check=None)
 @frozen
 class CsvReader(Reader):
     """The reader for CSV and TSV. Each line is a record, unless `multiline` is set.
@@ -56,6 +56,7 @@ class CsvReader(Reader):
         unread: the positions of the declared columns that no rule of the flow reads.
         _unchecked: the same, if bad records are skipped. Only then can they change a result, and with it the fingerprint of a job.
         keeps_empty: whether a line of empty fields is a record; None to refuse such a line if it could be one.
+        ends_check: see `with_ends_check`.
     """
 
     shape: RowShape
@@ -66,6 +67,7 @@ class CsvReader(Reader):
     unread: frozenset[int] = field(default=frozenset(), eq=False)
     _unchecked: frozenset[int] = field(init=False)
     keeps_empty: bool | None = None
+    ends_check: EndsCheck | None = None
 
     @_unchecked.default
     def _unread_if_skipping(self) -> frozenset[int]:
@@ -73,7 +75,7 @@ class CsvReader(Reader):
 
     def read_piece(self, files: TaskFileSystem, split: Split, wanted: frozenset[int], bad: Bad) -> Iterator[RowBatch]:
         """Yield the rows of the records that begin in the split."""
-        split_pieces = pieces(files, split)
+        split_pieces = with_ends_checked(self, pieces(files, split))
         first = next(split_pieces, None)
         if first is None:
             return
@@ -109,6 +111,10 @@ class CsvReader(Reader):
     def for_columns(self, read: frozenset[int]) -> Reader:
         """Return a reader that tolerates misplaced quotes in all other columns."""
         return evolve(self, unread=frozenset(range(len(self.shape.columns))) - read)
+
+    def with_ends_check(self, check: EndsCheck) -> Reader:
+        """Return a reader that calls `check` at the end of each compressed file."""
+        return evolve(self, ends_check=check)
 
     def first_fields(self, files: TaskFileSystem, split: Split) -> Sequence[str]:
         """Return the fields of the first line of the split's file that is not empty, with the delimiter that gives the most."""

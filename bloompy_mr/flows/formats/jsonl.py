@@ -13,13 +13,14 @@ from operator import attrgetter
 from typing import Any
 
 import msgspec
-from attrs import frozen
+from attrs import evolve, frozen
 from msgspec.structs import replace
 
 from bloompy.schema import Column
+from bloompy_mr.data.earlier_pickles import later_fields
 from bloompy_mr.flows.formats.csv_layout import column_positions, identifier, missing_column_error
-from bloompy_mr.flows.formats.reader import Bad, RawRecords, Reader, RowBatch, RowShape
-from bloompy_mr.flows.formats.text_pieces import TextPiece, pieces
+from bloompy_mr.flows.formats.reader import Bad, EndsCheck, RawRecords, Reader, RowBatch, RowShape
+from bloompy_mr.flows.formats.text_pieces import TextPiece, pieces, with_ends_checked
 from bloompy_mr.flows.formats.type_conversion import RecordProblem, contains_type, decode_exactly, from_values, without_none
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.splits import Split
@@ -29,6 +30,7 @@ ONE_OBJECT_PER_LINE_HINT = "write one object in each line, as `jq -c .` does, or
 """The hint for a JSON file that does not have one object in each line."""
 
 
+@later_fields(ends_check=None)
 @frozen
 class JsonLinesReader(Reader):
     """The reader for JSON lines. It skips the fields that are not needed, without decoding them.
@@ -36,14 +38,16 @@ class JsonLinesReader(Reader):
     Attributes:
         shape: the declared columns of the data set, and how to convert them.
         names: the default field name of each column. It applies if the first objects of a file have no field for that column.
+        ends_check: see `with_ends_check`.
     """
 
     shape: RowShape
     names: tuple[str, ...]
+    ends_check: EndsCheck | None = None
 
     def read_piece(self, files: TaskFileSystem, split: Split, wanted: frozenset[int], bad: Bad) -> Iterator[RowBatch]:
         """Yield the rows of the lines that begin in the split."""
-        split_pieces = pieces(files, split)
+        split_pieces = with_ends_checked(self, pieces(files, split))
         if first := next(split_pieces, None):
             field_names = self.called(files, split) if split.start else self._field_names_in(first)
             yield from map(self.rows_of(field_names, wanted, bad), chain((first,), split_pieces))
@@ -71,6 +75,10 @@ class JsonLinesReader(Reader):
             return RowBatch(piece.done, self.shape.rows(records, piece.split.path, wanted, bad))
 
         return rows
+
+    def with_ends_check(self, check: EndsCheck) -> Reader:
+        """Return a reader that calls `check` at the end of each compressed file."""
+        return evolve(self, ends_check=check)
 
     def called(self, files: TaskFileSystem, split: Split) -> Sequence[str]:
         """Read the start of the split's file, and return the name of each column's field in that file."""

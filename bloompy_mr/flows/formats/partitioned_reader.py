@@ -15,7 +15,7 @@ from attrs import evolve, frozen
 
 from bloompy_mr.errors import InputError
 from bloompy_mr.flows.formats.partition_folders import TableFile, allows_none, folder_value
-from bloompy_mr.flows.formats.reader import Bad, BadRecord, Ranges, Reader, RowBatch, RowShape
+from bloompy_mr.flows.formats.reader import Bad, BadRecord, EndsCheck, Ranges, Reader, RowBatch, RowShape
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.splits import Split
 
@@ -102,6 +102,10 @@ class PartitionedReader(Reader):
     def for_columns(self, read: frozenset[int]) -> Reader:
         """Return a reader whose format knows which of the stored columns the rules read."""
         return self._with_readers(lambda stored: stored.reader.for_columns(stored.among(read)))
+
+    def with_ends_check(self, check: EndsCheck) -> Reader:
+        """Return a reader whose format calls `check` at the end of each compressed file."""
+        return self._with_readers(lambda stored: stored.reader.with_ends_check(check))
 
     def within(self, may_match: Callable[[Ranges], bool]) -> Reader:
         """Return a reader whose format may use the ranges of the stored columns."""

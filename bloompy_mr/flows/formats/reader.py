@@ -102,6 +102,10 @@ class Bad:
             raise InputError(f"{summary}; the first: {self.first[0]}", hint="correct them, or allow more")
 
 
+type EndsCheck = Callable[[Any, Any, Sequence[Any]], None]
+"""Given a reader, the first `TextPiece` of a file and its last ones, raises InputError if the file must not be read."""
+
+
 class Reader(ABC):
     """Reads the files of a data set into rows. Each format has a subclass, which implements `read_piece`.
 
@@ -141,6 +145,10 @@ class Reader(ABC):
 
     def for_columns(self, read: frozenset[int]) -> Reader:
         """Return a reader for a flow whose rules read only the columns at these positions. By default, it is this reader."""
+        return self
+
+    def with_ends_check(self, check: EndsCheck) -> Reader:
+        """Return a reader that calls `check` at the end of each compressed file of records. By default, it is this reader."""
         return self
 
     def needs_rows_checked(self, files: TaskFileSystem, split: Split) -> bool:

@@ -5,14 +5,15 @@ A `TextPiece` decodes its bytes only on demand. The reader for plain lines, `Lin
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import islice
 from typing import Any
 
 from attrs import evolve, frozen
 
-from bloompy_mr.flows.formats.reader import Bad, RawRecords, Reader, RowBatch, RowShape
+from bloompy_mr.flows.formats.reader import Bad, EndsCheck, RawRecords, Reader, RowBatch, RowShape
 from bloompy_mr.flows.formats.type_conversion import RecordProblem, from_texts
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.line_reader import LineChunk, chunks_in, line_number, reporting_decode_errors
@@ -160,9 +161,23 @@ def is_clean(text: str) -> bool:
     return True
 
 
-def pieces(files: TaskFileSystem, split: Split) -> Iterator[TextPiece]:
-    """Yield the lines that begin in a split, in pieces of about `PIECE_BYTES`."""
-    return (TextPiece(files, split, chunk, done) for chunk, done in chunks_in(files, split, PIECE_BYTES))
+def pieces(files: TaskFileSystem, split: Split, size: int = 0) -> Iterator[TextPiece]:
+    """Yield the lines that begin in a split, in pieces of about `size` bytes, or by default `PIECE_BYTES`."""
+    return (TextPiece(files, split, chunk, done) for chunk, done in chunks_in(files, split, size or PIECE_BYTES))
+
+
+def with_ends_checked(reader: Reader, split_pieces: Iterable[TextPiece]) -> Iterator[TextPiece]:
+    """Yield the pieces of one split. If that is a compressed file, pass its first and last pieces to the reader's `ends_check`."""
+    check: EndsCheck | None = getattr(reader, "ends_check", None)  # Only formats with records have one.
+    first = None
+    last = deque[TextPiece](maxlen=2)  # The very last piece may have only a line or two.
+    for piece in split_pieces:
+        if check is not None and piece.split.form.packing:
+            first = first or piece
+            last.append(piece)
+        yield piece
+    if check is not None and first is not None:
+        check(reader, first, last)
 
 
 @frozen

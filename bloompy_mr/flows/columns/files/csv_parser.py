@@ -45,12 +45,12 @@ from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.csv_layout import CsvLayout
 from bloompy_mr.flows.formats.csv_non_records import may_have_non_records
 from bloompy_mr.flows.formats.csv_quotes import has_escaped_quotes
-from bloompy_mr.flows.formats.reader import Bad, RowBatch, RowShape
-from bloompy_mr.flows.formats.text_pieces import ESCAPED, TextPiece
+from bloompy_mr.flows.formats.reader import Bad, Reader, RowBatch, RowShape
+from bloompy_mr.flows.formats.text_pieces import ESCAPED, TextPiece, pieces, with_ends_checked
 from bloompy_mr.flows.formats.type_conversion import TEXTUAL, without_none
 from bloompy_mr.flows.formats.value_notation import ValueNotation
 from bloompy_mr.io.file_systems import TaskFileSystem
-from bloompy_mr.io.line_reader import LineChunk, chunks_in, line_number
+from bloompy_mr.io.line_reader import LineChunk, line_number
 from bloompy_mr.io.splits import Split
 from bloompy_mr.text.encodings import MARK, UNICODE
 from bloompy_mr.text.file_format_detection import TextFormat
@@ -84,7 +84,9 @@ def kinds_in(shape: RowShape) -> Mapping[int, Any]:
     return dict(enumerate([*map(kind_of, shape.columns), str, int]))
 
 
-def tables_of(files: TaskFileSystem, split: Split, parser_for: Callable[[Split], TextTableParser]) -> Iterator[tuple[float, ColumnTable]]:
+def tables_of(
+    reader: Reader, files: TaskFileSystem, split: Split, parser_for: Callable[[Split], TextTableParser]
+) -> Iterator[tuple[float, ColumnTable]]:
     """Yield the records of a split as tables of a few megabytes, each with the fraction of the split that has been read.
 
     Args:
@@ -94,11 +96,11 @@ def tables_of(files: TaskFileSystem, split: Split, parser_for: Callable[[Split],
     bytes_done = 0
     for file_split in split.pieces:
         parser = parser_for(file_split)
-        for chunk, done in chunks_in(files, file_split, PIECE_BYTES):
-            piece = TextPiece(files, file_split, chunk, done).after(parser.layout.begin)  # This skips the header.
+        for whole in with_ends_checked(reader, pieces(files, file_split, PIECE_BYTES)):
+            piece = whole.after(parser.layout.begin)  # This skips the header.
             if piece.chunk.data:
                 for table in parser.tables(piece):
-                    yield (bytes_done + done * file_split.length) / total_bytes, table
+                    yield (bytes_done + piece.done * file_split.length) / total_bytes, table
         bytes_done += file_split.length
 
 

@@ -32,4 +32,4 @@ def tables(
         layout = reader.layout(files, file)
         return TextTableParser(reader.shape, layout, lambda piece: reader.rows_of(piece, layout, frozenset(wanted), bad), wanted, bad)
 
-    return tables_of(files, split, parser_for)
+    return tables_of(reader, files, split, parser_for)

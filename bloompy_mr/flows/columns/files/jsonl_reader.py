@@ -39,11 +39,10 @@ from bloompy_mr.flows.columns.files.rows_reader import UNTYPED, declared_or_samp
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.jsonl import JsonLinesReader
 from bloompy_mr.flows.formats.reader import Bad, RowBatch
-from bloompy_mr.flows.formats.text_pieces import ESCAPED, TextPiece
+from bloompy_mr.flows.formats.text_pieces import ESCAPED, TextPiece, pieces, with_ends_checked
 from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, from_values, without_none
 from bloompy_mr.flows.formats.value_notation import ValueNotation
 from bloompy_mr.io.file_systems import TaskFileSystem
-from bloompy_mr.io.line_reader import chunks_in
 from bloompy_mr.io.splits import Split
 from bloompy_mr.text.encodings import UNICODE
 
@@ -77,11 +76,11 @@ def tables(
     """
     for number, file_split in enumerate(split.pieces):
         field_names = list[str]()
-        for chunk, done in chunks_in(files, file_split, PIECE_BYTES):
+        for piece in with_ends_checked(reader, pieces(files, file_split, PIECE_BYTES)):
             field_names = field_names or list(reader.called(files, file_split))
             parser = _JsonTableParser(reader, field_names, wanted, reader.rows_of(field_names, frozenset(wanted), bad), bad)
-            for table in parser.tables(TextPiece(files, file_split, chunk, done)):
-                yield (number + done) / len(split.pieces), table
+            for table in parser.tables(piece):
+                yield (number + piece.done) / len(split.pieces), table
 
 
 @frozen

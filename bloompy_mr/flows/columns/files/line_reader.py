@@ -72,7 +72,7 @@ def _typed_tables(
     def parse_in_python(piece: TextPiece) -> Iterator[RowBatch]:
         yield RowBatch(piece.done, reader.shape.rows(piece.records([piece.lines]), piece.split.path, frozenset(wanted), bad))
 
-    return tables_of(files, split, lambda _: TextTableParser(reader.shape, _ONE_COLUMN, parse_in_python, wanted, bad))
+    return tables_of(reader, files, split, lambda _: TextTableParser(reader.shape, _ONE_COLUMN, parse_in_python, wanted, bad))
 
 
 def _text_tables(
