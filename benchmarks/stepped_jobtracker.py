@@ -14,7 +14,7 @@ from bloompy_mr.jobs.job_signing import sign
 from bloompy_mr.policies import make_jobtracker
 from bloompy_mr.rules.task_bitmaps import bitmap_of
 
-SECRET = b"stepped by hand"
+SECRET = b"a secret for stepping by hand"
 
 
 def submission(maps: int, reduces: int, output: str, hosts: int = 0) -> tuple[Any, ...]:

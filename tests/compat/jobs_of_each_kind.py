@@ -15,7 +15,7 @@ from bloompy import agg, interface, rule
 from bloompy_mr import Client, Flow, Job, files
 from tests.flows import examples
 
-SECRET = "secret"
+SECRET = "a secret of the tests"
 
 MRJOB = """
 from bloompy_mr.mrjob.job import MRJob

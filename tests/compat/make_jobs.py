@@ -24,7 +24,7 @@ from bloompy_mr.jobs.jobfile import settings_of
 from bloompy_mr.node import jobtracker_node
 from bloompy_mr.policies import make_jobtracker
 
-SECRET = b"secret"
+SECRET = b"a secret of the tests"
 WORK = Path("/tmp/kept-jobs-00000000")
 """The jobs contain this path. A test replaces it with another one of the same length."""
 

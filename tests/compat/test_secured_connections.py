@@ -13,6 +13,9 @@ from bloompy.runtime.transports.encryption.secret_tls import SecretTlsSession
 from tests.compat.releases import ROOT, previous_sources, python_for, running
 from tests.runtime.certificates.issuing import Certificates
 
+SECRET = "a secret of the tests"
+OLD_SECRET = "the old secret of the tests"
+NEW_SECRET = "the new secret of the tests"
 WITH_PSK = {"knows_owners": False}
 WITHOUT_PSK = {"knows_owners": False, "has_psk": False}
 
@@ -21,10 +24,10 @@ def cases(certificate):
     """Return the settings of the previous release and of ours, by the name of each case."""
     return {
         "nothing": ({}, {}),
-        "a secret": ({"secret": "s"}, {"secret": "s"}),
-        "a rotation": ({"secret": ["old", "new"]}, {"secret": "new"}),
+        "a secret": ({"secret": SECRET}, {"secret": SECRET}),
+        "a rotation": ({"secret": [OLD_SECRET, NEW_SECRET]}, {"secret": NEW_SECRET}),
         "certificates": ({"tls": certificate}, {"tls": certificate}),
-        "a secret and certificates": ({"secret": "s", "tls": certificate}, {"secret": "s", "tls": certificate}),
+        "a secret and certificates": ({"secret": SECRET, "tls": certificate}, {"secret": SECRET, "tls": certificate}),
         "the account's secret": (WITH_PSK, WITH_PSK),
         "the account's secret, and no pre-shared keys there": (WITHOUT_PSK, WITH_PSK),
         "the account's secret, and no pre-shared keys here": (WITH_PSK, WITHOUT_PSK),

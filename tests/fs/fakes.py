@@ -9,7 +9,7 @@ from typing import Any, Self
 from bloompy import Node
 from bloompy_fs.protocol import Protocol
 
-SECRET = b"of the test"
+SECRET = b"a secret of the tests"
 
 type Answer = Callable[[Any], tuple[str, tuple[Any, ...]] | None]
 """Code and result for a request row; None: silence."""

@@ -55,7 +55,9 @@ def items_in(path: Path, program: Any) -> dict[str, Any]:
 def test_status_shows_who_leads_and_who_is_down(replicas: Group) -> None:
     first, second, third = replicas.members
     replicas.stop(third)
-    wait_for(lambda: sorted(member["role"][:4] for member in status_of(replicas.directory.path).values()) == ["down", "foll", "lead"], "roles")
+    wait_for(
+        lambda: sorted(member["role"][:4] for member in status_of(replicas.directory.path).values()) == ["down", "foll", "lead"], "roles"
+    )
     assert "Connection refused" in status_of(replicas.address)[third]["role"]
     assert "whole address" in refused("group", "status", "--group", f"{first}/{second}")
     replicas.stop(second)
@@ -79,7 +81,9 @@ def test_a_new_replica_takes_the_place_of_a_lost_one(replicas: Group, monkeypatc
     for _ in range(3):  # The log drops its first entries.
         replicas.fill()
     logs = [node._group_start.replica.port for node in replicas.nodes.values()]
-    wait_for(lambda: all(any(slot for (slot,) in list(log.read("truncated").values())) for log in logs), "the timer that truncates the logs")
+    wait_for(
+        lambda: all(any(slot for (slot,) in list(log.read("truncated").values())) for log in logs), "the timer that truncates the logs"
+    )
     replicas.start(programs.Replicated, new, joins=1)
     assert new in done("group", "add", new, *at)
     replicas.wait_until_copied()
@@ -181,7 +185,9 @@ def test_a_backup_becomes_a_group_with_other_partitions(replicas: Group, tmp_pat
     replicas.stop()
     with pytest.raises(GroupMismatch, match="is a backup"):
         replicas.start(programs.Replicated, store=tmp_path / "monday" / "partition1.db")
-    assert "is the store of" in refused("group", "restore", f"{PROGRAMS}:ReplicatedUnrelated", tmp_path / "monday", "--into", tmp_path / "x")
+    assert "is the store of" in refused(
+        "group", "restore", f"{PROGRAMS}:ReplicatedUnrelated", tmp_path / "monday", "--into", tmp_path / "x"
+    )
     done("group", "restore", f"{PROGRAMS}:Both", tmp_path / "monday", "--into", tmp_path / "both")
     with Group(tmp_path / "both") as both:
         both.start(programs.Both)
@@ -254,7 +260,9 @@ def test_repartition_needs_each_partition_of_one_group(single: Path, tmp_path: P
     assert not (tmp_path / "new").exists()
 
 
-def test_an_interrupted_repartition_cannot_be_started_but_can_be_repeated(single: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_interrupted_repartition_cannot_be_started_but_can_be_repeated(
+    single: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     into = tmp_path / "new"
     command = ("group", "repartition", f"{PROGRAMS}:Split", single, "--partitions", 3, "--into", into)
     finish = repartitioning._finish
@@ -281,12 +289,12 @@ def test_an_interrupted_repartition_cannot_be_started_but_can_be_repeated(single
 
 
 def test_the_commands_need_the_secret(tmp_path: Path) -> None:
-    with Group.new(tmp_path, secret="right") as group:
+    with Group.new(tmp_path, secret="the right secret") as group:
         group.start(programs.Replicated)
         group.fill()
-        for wrong in ((), ("--secret", "wrong")):
+        for wrong in ((), ("--secret", "a wrong secret, as long")):
             assert "check the address and the secret" in refused("group", "seal", "--group", tmp_path, *wrong)
-        assert status_of(tmp_path, "--secret", "right")[group.address]["role"] == "leader"
+        assert status_of(tmp_path, "--secret", "the right secret")[group.address]["role"] == "leader"
 
 
 def test_over_tls_a_user_reaches_the_program_but_not_the_log(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:

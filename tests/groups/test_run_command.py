@@ -76,7 +76,7 @@ def is_healthy(web: str) -> bool:
 @pytest.mark.slow
 def test_a_server_with_a_configuration_from_its_start_to_sigterm(tmp_path: Path) -> None:
     listen, web = free_addresses(2)
-    (tmp_path / "secret").write_text("a secret\n")
+    (tmp_path / "secret").write_text("a secret of the tests\n")
     (tmp_path / "secret").chmod(0o600)
     (tmp_path / "bloompy.toml").write_text(
         f'secret_file = "secret"\n[run]\nlisten = "{listen}"\nstore = "state.db"\nlog_format = "json"\n[run.set]\noffset = 100\n'
@@ -84,7 +84,7 @@ def test_a_server_with_a_configuration_from_its_start_to_sigterm(tmp_path: Path)
     with running(tmp_path, f"{FILE}:Store", "--web", web) as process:
         [line] = printed(tmp_path, process, "^.*listening on.*$")
         assert json.loads(line)["node"] == listen
-        with client_of(listen, secret="a secret") as client:
+        with client_of(listen, secret="a secret of the tests") as client:
             client.put("key", 1)
             assert client.get("key") == 101
         wait_for(lambda: is_healthy(web), "the server to be healthy")
@@ -180,9 +180,11 @@ def test_a_replica_with_another_address_than_it_listens_on_and_its_health(tmp_pa
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "number"), [("Split", signal.SIGTERM), ("SplitForgetful", signal.SIGKILL)])
 def test_a_local_group_restarts_a_killed_member_and_ends_with_its_command(tmp_path: Path, name: str, number: int) -> None:
-    with running(tmp_path, f"{FILE}:{name}", "--local", "--store", "group", "--secret", "a secret", "--log-format", "json") as process:
+    with running(
+        tmp_path, f"{FILE}:{name}", "--local", "--store", "group", "--secret", "a secret of the tests", "--log-format", "json"
+    ) as process:
         printed(tmp_path, process, "^group ")
-        group = Group(tmp_path / "group", secret="a secret")
+        group = Group(tmp_path / "group", secret="a secret of the tests")
         if name == "Split":
             group.fill()
         [pid] = printed(tmp_path, process, r"^partition2 \S+ pid (\d+)")

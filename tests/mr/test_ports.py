@@ -20,10 +20,10 @@ import os, pathlib, resource, sys, threading
 kind, lacking = sys.argv[1:]
 if kind == "shuffle":
     from bloompy_mr.data.shuffle_transfer import ShuffleServer
-    port = ShuffleServer(pathlib.Path("."), b"s").port
+    port = ShuffleServer(pathlib.Path("."), b"a secret of the tests").port
 else:
     from bloompy_mr.executor.call_handout_server import CallServer
-    port = CallServer("127.0.0.1:0", "127.0.0.1:1", b"s", print).work.port
+    port = CallServer("127.0.0.1:0", "127.0.0.1:1", b"a secret of the tests", print).work.port
 held = []
 if lacking == "threads":
     threading.stack_size(1 << 60)  # no machine has room for one
@@ -48,7 +48,7 @@ def first_bytes(port: int) -> bytes:
     """What a port says to a hello; b"" if it hangs up. The shuffle sends its nonce to everybody."""
     try:
         with socket.create_connection(("127.0.0.1", port), 120) as connection:
-            connection.sendall(with_length_prefix(ClientHandshake(b"s", "").hello))
+            connection.sendall(with_length_prefix(ClientHandshake(b"a secret of the tests", "").hello))
             return connection.recv(16)
     except ConnectionError:
         return b""

@@ -20,7 +20,7 @@ from bloompy_mr.node import jobtracker_node
 from bloompy_mr.policies import make_jobtracker
 from tests.mr.common import TEXT, counts_of
 
-OLD, NEW = b"the old secret", b"the new secret"
+OLD, NEW = b"the old secret of the tests", b"the new secret of the tests"
 STAGES = [[OLD], [OLD, NEW], [NEW, OLD], [NEW]]
 
 

@@ -82,8 +82,8 @@ def test_a_shortage_is_not_a_failed_disk(tmp_path, errors, shortage):
 @pytest.mark.slow
 def test_a_tasktracker_with_a_failed_disk_offers_no_slots(tmp_path, errors):
     with (
-        jobtracker_node(make_jobtracker(secret=b"ours"), "127.0.0.1:0", secret=b"ours") as node,
-        TaskTracker(node.address, secret=b"ours", directory=tmp_path, heartbeat_s=0.1) as tracker,
+        jobtracker_node(make_jobtracker(secret=b"the secret of our side"), "127.0.0.1:0", secret=b"the secret of our side") as node,
+        TaskTracker(node.address, secret=b"the secret of our side", directory=tmp_path, heartbeat_s=0.1) as tracker,
     ):
 
         def wait_for_slots(count):

@@ -38,7 +38,7 @@ BUYER = f"""
 from bloompy import Node
 from tests.groups.shop import ShopMessages
 
-with Node(ShopMessages(), secret="ours") as client:
+with Node(ShopMessages(), secret="the secret of our side") as client:
     print(client.call_sync("get", ("{THREE}", client.address, 1, "tea"), reply="answer", timeout_s=120).value)
     client.call_sync("put", ("{THREE}", client.address, 2, "tea", 7), reply="answer", timeout_s=120)
 """
@@ -48,7 +48,7 @@ class Machines:
     def __init__(self, directory):
         self.directory = directory
         self.servers = {}
-        settings = {"BLOOMPY_SECRET": "ours", "BLOOMPY_TIMEOUT_S": "120", "PYTHONPATH": str(Path(__file__).parents[2])}
+        settings = {"BLOOMPY_SECRET": "the secret of our side", "BLOOMPY_TIMEOUT_S": "120", "PYTHONPATH": str(Path(__file__).parents[2])}
         self._options = {"cwd": directory, "env": os.environ | settings}
 
     def _command(self, ports, *words):
@@ -58,14 +58,18 @@ class Machines:
     def serve(self, command, *ports):
         """Start a server with its main port, and perhaps a data port and a web port."""
         words = command.split()
-        for port, (listen, address) in zip(ports, [("listen", "address"), ("data-listen", "data-address"), ("web", "web-address")], strict=False):
+        for port, (listen, address) in zip(
+            ports, [("listen", "address"), ("data-listen", "data-address"), ("web", "web-address")], strict=False
+        ):
             words += [f"--{listen}=0.0.0.0:{port + forwarding.INSIDE}", f"--{address}=127.0.0.1:{port}"]
         process = subprocess.Popen(self._command(ports, "-m", "bloompy", *words), start_new_session=True, **self._options)
         self.servers[f"127.0.0.1:{ports[0]}"] = process
 
     def python(self, *words, check=True):
         assert all(process.poll() is None for process in self.servers.values())
-        return subprocess.run(self._command([], *words), stdout=subprocess.PIPE, text=True, check=check, timeout=300, **self._options).stdout
+        return subprocess.run(
+            self._command([], *words), stdout=subprocess.PIPE, text=True, check=check, timeout=300, **self._options
+        ).stdout
 
     def run(self, command, check=True):
         return self.python("-m", "bloompy", *command.split(), check=check)

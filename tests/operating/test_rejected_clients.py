@@ -42,11 +42,13 @@ def mistake(request, tmp_path_factory):
     """The arguments of servers and of a client that they reject, the client's option, and a pattern for the cause."""
     directory = tmp_path_factory.mktemp("credentials")
     if request.param == "secret":
-        (directory / "secret").write_text("theirs")
+        (directory / "secret").write_text("the secret of their side")
         (directory / "secret").chmod(0o600)
         option = ("--secret-file", directory / "secret")
         causes = ("different secrets", "another secret", "does not know the secret")
-        return SimpleNamespace(server={"secret": "ours"}, client={"secret": "theirs"}, option=option, causes=causes)
+        return SimpleNamespace(
+            server={"secret": "the secret of our side"}, client={"secret": "the secret of their side"}, option=option, causes=causes
+        )
     certificates = Certificates(directory)
     ann = certificates.user("ann")
     return SimpleNamespace(

@@ -63,10 +63,10 @@ def test_a_client_of_a_namenode_and_a_datanode(tmp_path):
 @pytest.mark.usefixtures("hurried_watch")
 def test_a_client_of_a_jobtracker_and_a_tasktracker():
     with (
-        bloompy_mr.LocalCluster(0, secret="ours") as cluster,
+        bloompy_mr.LocalCluster(0, secret="the secret of our side") as cluster,
         Proxy(cluster.address) as proxy,
-        TaskTracker(proxy.address, secret=b"ours", heartbeat_s=0.2),
-        bloompy_mr.Client(proxy.address, secret="ours", timeout_s=PATIENCE_S) as client,
+        TaskTracker(proxy.address, secret=b"the secret of our side", heartbeat_s=0.2),
+        bloompy_mr.Client(proxy.address, secret="the secret of our side", timeout_s=PATIENCE_S) as client,
     ):
         wait_for(client.trackers, "the TaskTracker")
         proxy.go_silent()
@@ -142,9 +142,9 @@ def test_a_data_connection_waits_as_long_as_its_peer_takes_bytes(backlog_bytes, 
 
 
 def test_a_reduce_task(tmp_path):
-    with closing(ShuffleServer(tmp_path, b"ours")) as server, Proxy(server.address) as proxy:
+    with closing(ShuffleServer(tmp_path, b"the secret of our side")) as server, Proxy(server.address) as proxy:
         server.logs = lambda attempt: b"text"
-        with closing(ShuffleFetcher(b"ours", timeout_s=PATIENCE_S)) as fetcher:
+        with closing(ShuffleFetcher(b"the secret of our side", timeout_s=PATIENCE_S)) as fetcher:
             fetcher.log(proxy.address, 1, 0, 0)
             proxy.go_silent()
             silent = fetcher._open[proxy.address].secure.connection
@@ -166,11 +166,13 @@ def test_a_tasktracker_waits_for_a_slow_reduce_task(tmp_path, monkeypatch):
 
         monkeypatch.setattr(shuffle_transfer, "IDLE_TIMEOUT_S", 0.3)
         secure.connection.settimeout(0.3)
-        answer_requests(server, SimpleNamespace(recv=receive, receive_exactly=secure.receive_exactly, connection=secure.connection), *arguments)
+        answer_requests(
+            server, SimpleNamespace(recv=receive, receive_exactly=secure.receive_exactly, connection=secure.connection), *arguments
+        )
 
     monkeypatch.setattr(ShuffleServer, "_answer_requests", answer_late_requests_too)
     data = bytes(6_000_000)
-    with closing(ShuffleServer(tmp_path, b"ours")) as server, Proxy(server.address, bytes_per_s=2_000_000) as proxy:
+    with closing(ShuffleServer(tmp_path, b"the secret of our side")) as server, Proxy(server.address, bytes_per_s=2_000_000) as proxy:
         server.logs = lambda attempt: data
-        with closing(ShuffleFetcher(b"ours", timeout_s=PATIENCE_S)) as fetcher:
+        with closing(ShuffleFetcher(b"the secret of our side", timeout_s=PATIENCE_S)) as fetcher:
             assert fetcher.log(proxy.address, 1, 0, 0) == data

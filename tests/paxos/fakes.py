@@ -7,7 +7,7 @@ from typing import Any, Self
 from bloompy import Node
 from bloompy_paxos.protocol import Service
 
-SECRET = "of the test"
+SECRET = "a secret of the tests"
 
 
 class FakeReplica:

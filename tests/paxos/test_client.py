@@ -23,7 +23,9 @@ pytestmark = pytest.mark.anyio
 @pytest.fixture
 def patient(monkeypatch: pytest.MonkeyPatch) -> None:
     """Clients repeat nothing, however busy the machine is."""
-    monkeypatch.setattr(client_session, "PATIENCE", evolve(client_session.PATIENCE, silent_s=3_600.0, slow_search_s=3_600.0, repeat_s=3_600.0))
+    monkeypatch.setattr(
+        client_session, "PATIENCE", evolve(client_session.PATIENCE, silent_s=3_600.0, slow_search_s=3_600.0, repeat_s=3_600.0)
+    )
 
 
 # --- requests ----------------------------------------------------------------------------------------------------
@@ -129,7 +131,7 @@ async def test_what_does_not_help_to_repeat_is_an_error_at_once() -> None:
     async with (
         FakeReplica() as replica,
         AsyncClient([replica.address], SECRET) as client,
-        AsyncClient([replica.address], "?", timeout_s=3_600) as other,
+        AsyncClient([replica.address], "another secret, as long", timeout_s=3_600) as other,
     ):
         with pytest.raises(WrongSecret, match=f"{replica.address} and this client have different secrets"):
             await other.get("x")

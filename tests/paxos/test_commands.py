@@ -73,7 +73,7 @@ def test_addresses_do_as_well_with_the_secret(run: Run, cluster: LocalCluster) -
     where = ",".join(cluster.addresses)
     assert run("--at", where, "--secret", cluster.secret, "put", "x", "1").exit_code == 0
     assert run("get", "--at", where, "--secret", cluster.secret, "x").output == "1\n"
-    refused = run("--at", where, "--secret", "another", "get", "x")
+    refused = run("--at", where, "--secret", "another secret, as long", "get", "x")
     assert refused.exit_code == 1
     assert "and this client have different secrets" in refused.stderr
     assert refused.stderr.count("hint: use the secret of the replicas") == 1
@@ -180,7 +180,11 @@ def test_a_server_that_cannot_start_says_why_and_its_directory_belongs_to_nobody
 
 @pytest.mark.parametrize(
     ("where", "match"),
-    [("nowhere", "neither a directory nor an address"), ("nohost.invalid:77", "nohost.invalid:77 cannot be reached"), ("a:b", "is not an address")],
+    [
+        ("nowhere", "neither a directory nor an address"),
+        ("nohost.invalid:77", "nohost.invalid:77 cannot be reached"),
+        ("a:b", "is not an address"),
+    ],
 )
 def test_a_group_that_cannot_be_found_is_named(monkeypatch: pytest.MonkeyPatch, where: str, match: str) -> None:
     monkeypatch.setattr(socket, "getaddrinfo", Mock(side_effect=socket.gaierror("Name or service not known")))  # no name server is asked
@@ -215,7 +219,9 @@ def test_a_local_group_of_processes_from_its_start_to_its_end(tmp_path: Path) ->
         assert bloompy("--at", str(tmp_path), "get", "x").stdout == "1\n"
         with subprocess.Popen(
             [sys.executable, "-m", "bloompy", *gone.rpartition("it: bloompy ")[2].split()],
-            env=environment, stdout=subprocess.PIPE, text=True,
+            env=environment,
+            stdout=subprocess.PIPE,
+            text=True,
         ) as again:
             assert again.stdout is not None
             assert again.stdout.readline() == f"replica listening on {address}\n"

@@ -16,13 +16,13 @@ from bloompy.commands.serving.launchers import ProcessServer, wait_for
 
 @pytest.mark.slow
 def test_a_server_that_does_not_come_up_shows_its_log(tmp_path: Path) -> None:
-    server = ProcessServer("bloompy", ["fs", "namenode", "--no-such-option"], "secret", "namenode", tmp_path)
+    server = ProcessServer("bloompy", ["fs", "namenode", "--no-such-option"], "a secret of the tests", "namenode", tmp_path)
     with pytest.raises(RuntimeError, match=r"(?s)namenode ended with exit status 2\n.*No such option"):
         server.wait_until_listening()
 
 
 def test_a_server_that_says_nothing_is_given_up(tmp_path: Path) -> None:
-    server = ProcessServer("bloompy", ["fs", "--help"], "secret", "sleeper", tmp_path)
+    server = ProcessServer("bloompy", ["fs", "--help"], "a secret of the tests", "sleeper", tmp_path)
     with pytest.raises(TimeoutError, match="sleeper did not start within 0 s"):
         server.wait_until_listening(timeout_s=0)
     assert server.process.returncode is not None
@@ -50,7 +50,7 @@ time.sleep(1000)
 def test_what_a_server_started_ends_with_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, end: str) -> None:
     (tmp_path / "parent.py").write_text(PARENT)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
-    server = ProcessServer("parent", [], "secret", "parent", tmp_path)
+    server = ProcessServer("parent", [], "a secret of the tests", "parent", tmp_path)
     assert server.wait_until_listening() == "127.0.0.1:1"
     wait_for(lambda: len(server.log.read_text().splitlines()) == 2, "the child's number")
     child = psutil.Process(int(server.log.read_text().split()[-1]))
@@ -61,7 +61,7 @@ def test_what_a_server_started_ends_with_it(tmp_path: Path, monkeypatch: pytest.
 STARTER = """
 import pathlib, sys, time
 from bloompy.commands.serving.launchers import ProcessServer
-server = ProcessServer("parent", [], "secret", "parent", pathlib.Path("."))
+server = ProcessServer("parent", [], "a secret of the tests", "parent", pathlib.Path("."))
 server.wait_until_listening()
 print(server.process.pid, flush=True)
 time.sleep(1000)

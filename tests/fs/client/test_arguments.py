@@ -120,6 +120,6 @@ async def test_a_client_that_cannot_be_meant_is_refused() -> None:
 
 
 async def test_a_secret_with_any_characters_is_the_same_at_all() -> None:
-    assert secret_bytes("g\u00fcltig \u4e16\n") == "g\u00fcltig \u4e16\n".encode()
-    given = b"\xff\xfe no UTF-8"  # as an environment variable
+    assert secret_bytes("g\u00fcltig in der ganzen \u4e16\n") == "g\u00fcltig in der ganzen \u4e16\n".encode()
+    given = b"\xff\xfe is not valid UTF-8"  # as an environment variable
     assert secret_bytes(given.decode(sys.getfilesystemencoding(), "surrogateescape")) == given

@@ -26,7 +26,9 @@ pytestmark = [pytest.mark.anyio, without_stalls]
 
 
 @asynccontextmanager
-async def asked(*answers: Answer, timeout_s: float = 20.0, secret: bytes | None = SECRET, theirs: bytes | None = SECRET) -> AsyncIterator[Any]:
+async def asked(
+    *answers: Answer, timeout_s: float = 20.0, secret: bytes | None = SECRET, theirs: bytes | None = SECRET
+) -> AsyncIterator[Any]:
     """A client, and a NameNode for each of these answers."""
     async with AsyncExitStack() as stack:
         fakes = [await stack.enter_async_context(FakeNameNode(answer, secret=theirs)) for answer in answers]
@@ -130,7 +132,7 @@ async def test_a_write_that_timed_out_may_have_been_done() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("mine", "theirs"), [(SECRET, b"another"), (SECRET, None), (None, SECRET)])
+@pytest.mark.parametrize(("mine", "theirs"), [(SECRET, b"another secret, as long"), (SECRET, None), (None, SECRET)])
 async def test_a_wrong_secret_ends_a_request_at_once(mine: bytes | None, theirs: bytes | None) -> None:
     async with asked(done, done, timeout_s=3_600.0, secret=mine, theirs=theirs) as (asking, *_):
         for _ in range(2):
@@ -141,7 +143,7 @@ async def test_a_wrong_secret_ends_a_request_at_once(mine: bytes | None, theirs:
 
 async def test_one_namenode_with_another_secret_hides_no_other() -> None:
     async with (
-        FakeNameNode(done, secret=b"another") as one,
+        FakeNameNode(done, secret=b"another secret, as long") as one,
         FakeNameNode(done) as two,
         NameNodeSession([one.address, two.address], SECRET, 10.0) as asking,
     ):

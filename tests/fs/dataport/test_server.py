@@ -39,7 +39,7 @@ from tests.fs.hdfs.datanode_client import written
 
 pytestmark = pytest.mark.anyio
 
-SECRET = b"known"
+SECRET = b"a secret of the tests"
 DATA = bytes(range(256)) * 6_000
 
 
@@ -240,7 +240,7 @@ async def test_what_is_not_sealed_or_no_operation_ends_its_connection_only(
             with pytest.raises(ConnectionError):
                 await stream.used(lambda: stream.sendall(hostile(stream)) or hear_all(stream))  # noqa: B023
         assert port.told == [], name
-    for secret in (None, b"guessed"):
+    for secret in (None, b"a guess at the secret"):
         with pytest.raises(AuthenticationError, match="secret"):
             await to_thread.run_sync(AuthenticatedStream(5.0).connect, port.holder.address, secret)
     assert (await port.write(1)).nodes == ("d0",)

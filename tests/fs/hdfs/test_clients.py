@@ -42,7 +42,7 @@ def address(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
     """Of a NameNode with one DataNode."""
     directory = tmp_path_factory.mktemp("fs")
     if request.param == "bloompy":
-        with served(directory, secret="sesame", hdfs=HdfsSettings(HERE)) as ours:
+        with served(directory, secret="a secret of the tests", hdfs=HdfsSettings(HERE)) as ours:
             yield next(iter(ours.namenodes.values())).served.hdfs
     elif hdfs.installed():
         with hdfs.cluster(directory) as real:

@@ -146,9 +146,9 @@ def test_old_namenodes_that_come_back_neither_get_a_datanode_nor_end_it(copy: Pa
 
 @pytest.mark.slow
 def test_a_running_single_namenode_is_backed_up_from_its_store(tmp_path: Path) -> None:
-    with LocalCluster(0, tmp_path / "fs", processes=True, secret="s") as cluster, cluster.client() as fs:
+    with LocalCluster(0, tmp_path / "fs", processes=True, secret="a secret of the tests") as cluster, cluster.client() as fs:
         fs.mkdir("/a")
-        remote = run("fs", "backup", tmp_path / "backup", "--namenode", cluster.namenode, "--secret", "s")
+        remote = run("fs", "backup", tmp_path / "backup", "--namenode", cluster.namenode, "--secret", "a secret of the tests")
         assert (remote.exit_code, "--from STORE" in remote.stderr) == (1, True)
         said = done("fs", "backup", tmp_path / "backup", "--from", tmp_path / "fs" / "namenode.db")
     assert "It has every write that was acknowledged before" in said

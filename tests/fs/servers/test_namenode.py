@@ -72,8 +72,8 @@ def test_an_address_that_is_spelt_otherwise_is_found(tmp_path: Path, own: str, h
 def test_a_namenode_listens_on_all_interfaces_and_has_an_address(tmp_path: Path, replicated: bool) -> None:
     [address] = free_addresses(1)
     listen, members = f"0.0.0.0:{split_address(address)[1]}", address if replicated else ""
-    server = namenode_server(listen, tmp_path / "names.db", "secret", address=address, members=members)
-    with server as node, Client(address, "secret") as client:
+    server = namenode_server(listen, tmp_path / "names.db", "a secret of the tests", address=address, members=members)
+    with server as node, Client(address, "a secret of the tests") as client:
         assert node.address == address
         client.mkdir("/made")
         assert client.exists("/made")

@@ -46,6 +46,7 @@ from tests.fs.servers.test_tls import PRIVATE, with_homes
 from tests.runtime.certificates.issuing import Certificates
 
 SECRET, PASSWORD = "known to all users", "known to operators"
+OLD, NEW = "the-old-secret-of-the-tests", "the-new-secret-of-the-tests"
 HERE = "127.0.0.1:0"
 
 
@@ -58,7 +59,9 @@ class Answer(NamedTuple):
 def fetched(url: str, context: ssl.SSLContext | None = None, password: str = "", body: bytes | None = None, follow: bool = True) -> Answer:
     """As curl -L does it: the certificate goes to every server, the password only to the first."""
     parts = urlsplit(url)
-    connection = http.client.HTTPSConnection(parts.netloc, context=context) if parts.scheme == "https" else http.client.HTTPConnection(parts.netloc)
+    connection = (
+        http.client.HTTPSConnection(parts.netloc, context=context) if parts.scheme == "https" else http.client.HTTPConnection(parts.netloc)
+    )
     headers = {"Authorization": "Basic " + b64encode(f"me:{password}".encode()).decode()} if password else {}
     with closing(connection):
         connection.request("GET" if body is None else "PUT", f"{parts.path}?{parts.query}", body, headers)
@@ -116,7 +119,9 @@ def test_webhdfs_acts_for_the_user_of_a_certificate(servers: Servers) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("added", "why"), [("", "Permission denied"), ("&user.name=ann", "cannot act as 'ann'"), ("&doas=ann", "cannot act as 'ann'")])
+@pytest.mark.parametrize(
+    ("added", "why"), [("", "Permission denied"), ("&user.name=ann", "cannot act as 'ann'"), ("&doas=ann", "cannot act as 'ann'")]
+)
 def test_no_parameter_overrides_a_certificate(servers: Servers, added: str, why: str) -> None:
     for url in (servers.url, servers.datanode_url):
         answer = fetched(url + OPEN + added, servers.context("ben"))
@@ -140,7 +145,9 @@ def test_a_ticket_opens_one_file_and_the_secret_that_users_know_opens_nothing(se
             assert fetched(f"{url}{OPEN}&user.name=ann&delegation={own_ticket}", nobody, password).status == 401
     [chunk] = servers.fs.chunks("/ann/private")
     with datanode_client.Client(chunk.holders[0].address) as client:
-        assert client.read(datanode_client.block(chunk.number, token=BlockTickets(SECRET.encode()).to_read("ann", chunk.number)), 0, 5) == b""
+        assert (
+            client.read(datanode_client.block(chunk.number, token=BlockTickets(SECRET.encode()).to_read("ann", chunk.number)), 0, 5) == b""
+        )
 
 
 @pytest.mark.slow
@@ -163,7 +170,9 @@ def run(servers: Servers, user: str, *arguments: str) -> tuple[int, str]:
 
 @pytest.mark.slow
 def test_commands_act_for_the_user_of_a_certificate(servers: Servers) -> None:
-    assert run(servers, "ann", "cat", "/ann/private") == run(servers, "ann", "--user", "ann", "cat", "/ann/private") == (0, PRIVATE.decode())
+    assert (
+        run(servers, "ann", "cat", "/ann/private") == run(servers, "ann", "--user", "ann", "cat", "/ann/private") == (0, PRIVATE.decode())
+    )
     assert "Permission denied" in run(servers, "ben", "cat", "/ann/private")[1]
     assert "cannot act as 'ann'" in run(servers, "ben", "--user", "ann", "cat", "/ann/private")[1]
     assert "/user/ben" in run(servers, "ben", "cat", "relative")[1]
@@ -196,18 +205,20 @@ def test_fsspec_takes_a_certificate(servers: Servers, monkeypatch: pytest.Monkey
 @pytest.mark.slow
 def test_serve_passes_tls_and_both_secrets_to_its_servers(tmp_path: Path) -> None:
     certificates = Certificates(tmp_path)
-    options = ["--datanodes", "1", "--tls", str(certificates.server()), "--secret", "old", "--second-secret", "new"]
-    with subprocess.Popen([sys.executable, "-m", "bloompy", "fs", "serve", str(tmp_path / "files"), *options], stdout=subprocess.PIPE, text=True) as serving:
+    options = ["--datanodes", "1", "--tls", str(certificates.server()), "--secret", OLD, "--second-secret", NEW]
+    with subprocess.Popen(
+        [sys.executable, "-m", "bloompy", "fs", "serve", str(tmp_path / "files"), *options], stdout=subprocess.PIPE, text=True
+    ) as serving:
         try:
             assert serving.stdout is not None
             ours, web = (serving.stdout.readline().strip() for _ in range(2))
-            for secret in ("old", "new"):
+            for secret in (OLD, NEW):
                 with Client(ours, secret, tls=certificates.user("eve", "supergroup")) as fs:
                     fs.put(b"some words", f"/{secret}")
             context = ssl.create_default_context(cadata=certificates.pem.decode())
-            assert fetched(f"{web}/webhdfs/v1/new?op=OPEN", context).status == 401
+            assert fetched(f"{web}/webhdfs/v1/{NEW}?op=OPEN", context).status == 401
             context.load_cert_chain(certificates.user("ann") / "cert.pem", certificates.user("ann") / "key.pem")
-            assert fetched(f"{web}/webhdfs/v1/new?op=OPEN", context).body == b"some words"
+            assert fetched(f"{web}/webhdfs/v1/{NEW}?op=OPEN", context).body == b"some words"
         finally:
             serving.terminate()
 
@@ -215,14 +226,16 @@ def test_serve_passes_tls_and_both_secrets_to_its_servers(tmp_path: Path) -> Non
 # --- two secrets
 
 
-@pytest.mark.parametrize(("issuer", "checker"), [(["a", "b"], ["a"]), (["a", "b"], ["b"]), (["b"], ["a", "b"]), (["a", "b"], ["c"])])
+@pytest.mark.parametrize(("issuer", "checker"), [([OLD, NEW], [OLD]), ([OLD, NEW], [NEW]), ([NEW], [OLD, NEW]), ([OLD, NEW], [SECRET])])
 def test_tickets_need_one_secret_in_common(issuer: list[str], checker: list[str]) -> None:
     issuing, checking = (keys_for(credentials_of(secrets), b"unused") for secrets in (issuer, checker))
     assert issuing is not None
     assert checking is not None
     is_valid = bool({*issuer} & {*checker})
     assert BlockTickets(checking).may_read(BlockTickets(issuing).to_read("ann", 7), 7) == is_valid
-    assert (WebHdfsTickets(checking).user(WebHdfsTickets(issuing).issued(User("ann"), "OPEN", "/a"), "OPEN", "/a") == User("ann")) == is_valid
+    assert (
+        WebHdfsTickets(checking).user(WebHdfsTickets(issuing).issued(User("ann"), "OPEN", "/a"), "OPEN", "/a") == User("ann")
+    ) == is_valid
 
 
 @pytest.mark.slow
@@ -257,21 +270,21 @@ def test_the_secret_changes_while_clients_read_and_write() -> None:
     outcomes: list[object] = []
     is_over = threading.Event()
     with (
-        LocalCluster(2, secret="old", web=True, hdfs=True, retention_s=60.0) as cluster,
-        Client(cluster.namenode, ["old", "new"], replication=2) as fs,
+        LocalCluster(2, secret=OLD, web=True, hdfs=True, retention_s=60.0) as cluster,
+        Client(cluster.namenode, [OLD, NEW], replication=2) as fs,
     ):
         fs.put(b"first", "/first")
         worker = threading.Thread(target=work)
         worker.start()
         try:
-            cluster.second_secret = "new"
-            restart_all("old")
-            cluster.secret, cluster.second_secret = "new", ""
-            restart_all("new")
+            cluster.second_secret = NEW
+            restart_all(OLD)
+            cluster.secret, cluster.second_secret = NEW, ""
+            restart_all(NEW)
         finally:
             is_over.set()
             worker.join()
-        assert fetched(f"http://{cluster.web[0]}/webhdfs/v1/first?op=OPEN", password="old").status == 401
+        assert fetched(f"http://{cluster.web[0]}/webhdfs/v1/first?op=OPEN", password=OLD).status == 401
     assert set(outcomes) == {True}
 
 

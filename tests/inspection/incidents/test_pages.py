@@ -166,7 +166,9 @@ def test_a_page_with_hidden_values_has_none(traded: tuple[Path, float], tmp_path
         ("{d} a.run --until 2001-01-01T10:00", "The recordings that you named go from"),
     ],
 )
-def test_wrong_commands_write_nothing(traded: tuple[Path, float], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, words: str, said: str) -> None:
+def test_wrong_commands_write_nothing(
+    traded: tuple[Path, float], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, words: str, said: str
+) -> None:
     monkeypatch.chdir(tmp_path)
     Path("there.run").touch()
     done = run(*words.format(d=traded[0]).split())
@@ -216,8 +218,8 @@ def test_the_command_names_a_server_that_does_not_record(tmp_path: Path, size: i
 
 
 def test_a_wrong_secret_is_not_taken_for_a_missing_recording(tmp_path: Path) -> None:
-    with trader(tmp_path, "shop", secret="the right one") as shop:
-        done = run("--connect", shop.address, "--secret", "another one", tmp_path / "a.run")
+    with trader(tmp_path, "shop", secret="the right secret") as shop:
+        done = run("--connect", shop.address, "--secret", "another secret, as long", tmp_path / "a.run")
     assert "does not know the secret" in done.output
     assert "Error: no server answers, so nothing was saved" in done.output
 

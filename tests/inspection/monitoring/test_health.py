@@ -41,6 +41,9 @@ from tests.inspection.monitoring.test_http_endpoints import asked
 from tests.inspection.ui.cluster import Porter
 from tests.runtime.waiting import until_sync
 
+SECRET = "a secret of the tests"
+OTHER_SECRET = "another secret, as long"
+
 
 def says(url: str, words: str, status: int = 503, password: str = "") -> str:
     """Wait until /health has some words, and return its reason."""
@@ -53,7 +56,7 @@ def says(url: str, words: str, status: int = 503, password: str = "") -> str:
 
     try:
         until_sync(has_them)
-    except (AssertionError, TimeoutError):
+    except AssertionError, TimeoutError:
         pytest.fail(f"/health says {said}, not {status} with {words!r}")
     return said[0][1]
 
@@ -66,12 +69,12 @@ class Replicas:
         self._stack, self._directory = stack, directory
         self._running: dict[int, ExitStack] = {}
 
-    def start(self, number: int, members: tuple[str, ...] | None = None, secret: Secret = "s", **parameters: Any) -> str:
+    def start(self, number: int, members: tuple[str, ...] | None = None, secret: Secret = SECRET, **parameters: Any) -> str:
         """Returns the URL of the monitor."""
         node = replica_server(self._directory / str(number), self.at[number], self.at if members is None else members, secret, **parameters)
         own = self._running[number] = self._stack.enter_context(ExitStack())
         own.enter_context(node)
-        return own.enter_context(Monitor(node, "127.0.0.1:0", secret="s")).url
+        return own.enter_context(Monitor(node, "127.0.0.1:0", secret=SECRET)).url
 
     def stop(self, number: int) -> None:
         self._running.pop(number).close()
@@ -87,11 +90,13 @@ def replicas(tmp_path: Path) -> Iterator[Replicas]:
 def test_a_replica_says_whom_it_cannot_reach_and_why_and_so_does_the_page(replicas: Replicas) -> None:
     url, (own, second, third) = replicas.start(0), replicas.at
     says(url, f"no leader: it cannot reach {second} and {third} (Connection refused); so it has no majority of the 3 members")
-    replicas.start(1, secret="another")
+    replicas.start(1, secret=OTHER_SECRET)
     why = says(url, "does not know the secret")
     assert f"{third} (Connection refused)" in why
-    with closing(cluster_site([own], "s")) as site:
-        until_sync(lambda: any("does not know the secret" in one["why"] and not one["healthy"] for one in site.cluster.overview(0)["nodes"]))
+    with closing(cluster_site([own], SECRET)) as site:
+        until_sync(
+            lambda: any("does not know the secret" in one["why"] and not one["healthy"] for one in site.cluster.overview(0)["nodes"])
+        )
 
 
 @pytest.mark.slow
@@ -108,7 +113,7 @@ def test_a_replica_names_a_certificate_that_it_does_not_trust(replicas: Replicas
 
 @pytest.mark.slow
 def test_a_replica_names_a_version_that_refuses_it(replicas: Replicas) -> None:
-    transport = TcpTransport(replicas.at[1], secret="s")
+    transport = TcpTransport(replicas.at[1], secret=SECRET)
     with Node(Porter(), transport=transport):
         transport.greeting = Greeting("7.0.0", oldest="6.0.0")
         says(replicas.start(0), "bloompy 7.0.0 does not work with bloompy ")
@@ -145,7 +150,7 @@ def test_the_check_of_a_replica_does_not_change_how_it_ticks(tmp_path: Path) -> 
 def test_other_machines_need_the_password_to_see_addresses(replicas: Replicas, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy.runtime.web.connection._is_own_account", lambda transport: False)
     url = replicas.start(0)
-    says(url, f"cannot reach {replicas.at[1]} and", password="s")
+    says(url, f"cannot reach {replicas.at[1]} and", password=SECRET)
     for password in ("", "wrong"):
         says(url, "cannot reach HOST:PORT and HOST:PORT (Connection refused)", password=password)
 
@@ -201,7 +206,7 @@ def test_a_replica_of_another_group_says_so(replicas: Replicas, tmp_path: Path) 
     for group in ("first", "second"):
         for number in range(3):
             replicas.start(number)
-        with Client(replicas.at, "s", timeout_s=60) as client:
+        with Client(replicas.at, SECRET, timeout_s=60) as client:
             client.put("group", group)
             until_sync(lambda client=client: all(one.applied for one in client.status()))  # type: ignore[misc]
         for number in range(3):
@@ -219,7 +224,7 @@ def test_a_replica_says_that_it_is_not_a_member_yet_and_later_that_it_was_remove
     first, later = replicas.at[:2]
     urls = [replicas.start(0, (first,)), replicas.start(1, ())]
     says(urls[1], "it is not a member yet")
-    with Client([first], "s", timeout_s=60) as client:
+    with Client([first], SECRET, timeout_s=60) as client:
         client.add_member(later)
         says(urls[1], "", 200)
         client.remove_member(first)
@@ -255,7 +260,9 @@ def test_a_datanode_says_why_it_has_no_namenode(tmp_path: Path) -> None:
 
     async def look() -> None:
         async with namenode_server(stranger, None), server:
-            words = f"no NameNode: it cannot reach {nobody} (Connection refused); its data directory belongs to another cluster than {stranger}"
+            words = (
+                f"no NameNode: it cannot reach {nobody} (Connection refused); its data directory belongs to another cluster than {stranger}"
+            )
             await asyncio.to_thread(says, f"http://{server.web}/", words)
 
     asyncio.run(look())
@@ -263,7 +270,7 @@ def test_a_datanode_says_why_it_has_no_namenode(tmp_path: Path) -> None:
 
 def test_a_tasktracker_says_why_it_has_no_jobtracker(tmp_path: Path) -> None:
     [nobody] = free_addresses(1)
-    with TaskTracker(nobody, secret="s", directory=tmp_path) as tracker, Monitor(tracker.node, "127.0.0.1:0") as shown:
+    with TaskTracker(nobody, secret=SECRET, directory=tmp_path) as tracker, Monitor(tracker.node, "127.0.0.1:0") as shown:
         says(shown.url, f"no JobTracker: it cannot reach {nobody} (Connection refused)")
 
 
@@ -301,7 +308,9 @@ class SlowStore(EmbeddedStore):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("where", "words"), [("disk", "its disk hangs"), ("rule", "a rule is very slow"), ("callback", "a callback that blocks")])
+@pytest.mark.parametrize(
+    ("where", "words"), [("disk", "its disk hangs"), ("rule", "a rule is very slow"), ("callback", "a callback that blocks")]
+)
 def test_a_node_that_hangs_says_where(where: str, words: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(http_endpoints, "PATIENCE_S", 0.5)
     GOES_ON.clear()

@@ -99,16 +99,16 @@ def test_a_node_that_hangs_is_said_to_hang(node: Node[Shop], monkeypatch: pytest
 @pytest.mark.parametrize("own", [True, False])
 def test_a_secret_guards_all_but_health_and_on_loopback_metrics(node: Node[Shop], own: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(http_endpoints, "is_loopback", lambda host: own)
-    with node, Monitor(node, "127.0.0.1:0", secret="sesame") as shown:
+    with node, Monitor(node, "127.0.0.1:0", secret="a secret of the tests") as shown:
         assert asked(shown.url, "health")[0] == 200
         assert asked(shown.url, "metrics")[0] == (200 if own else 401)
-        assert asked(shown.url, "metrics", "sesame")[0] == 200
+        assert asked(shown.url, "metrics", "a secret of the tests")[0] == 200
         assert asked(shown.url, "")[0] == 401
 
 
 def test_another_password_takes_the_place_of_the_secret(node: Node[Shop]) -> None:
-    with node, Monitor(node, "127.0.0.1:0", secret="sesame", password="poppy") as shown:
-        assert (asked(shown.url, "", "sesame")[0], asked(shown.url, "", "poppy")[0]) == (401, 200)
+    with node, Monitor(node, "127.0.0.1:0", secret="a secret of the tests", password="the password of the page") as shown:
+        assert (asked(shown.url, "", "a secret of the tests")[0], asked(shown.url, "", "the password of the page")[0]) == (401, 200)
 
 
 def test_every_text_arrives_as_it_was() -> None:

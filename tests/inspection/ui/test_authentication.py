@@ -19,7 +19,7 @@ from bloompy.inspection.ui.request_routing import EmptyView, PageSite
 from bloompy.runtime.web.background_server import BackgroundServer
 from bloompy.runtime.web.server import WebServer
 
-SECRET = "sesame"
+SECRET = "a secret of the tests"
 
 
 @pytest.fixture

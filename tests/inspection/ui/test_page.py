@@ -132,7 +132,7 @@ def test_a_page_whose_server_has_gone_says_so_and_comes_back(page: Page) -> None
 
 def test_a_browser_gets_in_by_the_address_and_stays_in(page: Page) -> None:
     entrance = AuthenticatedSite(site())
-    with BackgroundServer(WebServer(entrance, secret="sesame", public=PUBLIC, key=entrance.keys.lasting)) as server:
+    with BackgroundServer(WebServer(entrance, secret="a secret of the tests", public=PUBLIC, key=entrance.keys.lasting)) as server:
         page.goto(server.url)
         expect(page.locator("h1")).to_have_text("This page opens only with its key.")
         page.goto(with_key(server.url, entrance.keys.passing()))
@@ -646,7 +646,7 @@ def test_a_large_program_counts_new_rows_after_a_click(page: Page, monkeypatch: 
 
         @rule
         def beating(self):
-            self.last <+- ((self.step,) for _ in self.beat)
+            self.last < +-((self.step,) for _ in self.beat)
 
     monkeypatch.setattr("bloompy.engine.incremental.evaluator.WARM", 0)
     monkeypatch.setattr("bloompy.runtime.observing.introspection.FEW_RULES", 0)
@@ -670,7 +670,7 @@ class Stock(Bloom):
 
     @rule
     def store(self) -> None:
-        self.stock <+- ((p.key, p.amount) for p in self.put)
+        self.stock < +-((p.key, p.amount) for p in self.put)
 
 
 @pytest.mark.slow
@@ -721,9 +721,9 @@ def test_the_ages_of_rows_grow_while_nothing_happens(page: Page) -> None:
 
 
 def test_a_cluster_is_seen_from_one_of_its_nodes(page: Page) -> None:
-    with running(secret="s", profile=True) as nodes:
+    with running(secret="a secret of the tests", profile=True) as nodes:
         first, second, *_ = (node.address for node in nodes)
-        with BackgroundServer(WebServer(site := cluster_site([second], "s"))) as server:
+        with BackgroundServer(WebServer(site := cluster_site([second], "a secret of the tests"))) as server:
             page.goto(server.url)
             expect(page.locator("h1")).to_have_text("All is well")
             expect(page.locator(".said p")).to_contain_text(re.compile(r"^clerk-\d+ leads"))

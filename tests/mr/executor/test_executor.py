@@ -215,7 +215,10 @@ def test_a_call_without_a_tasktracker_says_why_it_waits(caplog: pytest.LogCaptur
 
 def test_a_peer_with_another_secret_is_turned_away(executor: Executor) -> None:
     work = executor.dispatcher._server.work  # type: ignore[attr-defined]
-    for secret, name, why in [(b"another", work.session, "does not know the secret"), (SECRET, "other", "another executor listens")]:
+    for secret, name, why in [
+        (b"another secret, as long", work.session, "does not know the secret"),
+        (SECRET, "other", "another executor listens"),
+    ]:
         with pytest.raises(AuthenticationError, match=why):
             ExecutorConnection(socket.create_connection((work.host, work.port)), secret, name, serves=False)
     assert executor.submit(int).result() == 0
@@ -273,8 +276,8 @@ def test_dask_uses_it(executor: Executor) -> None:
 @pytest.mark.slow
 def test_a_secret_may_be_text() -> None:
     with (
-        LocalCluster(map_slots=1, secret="sésame".encode()) as own,
-        Client(own.address, secret="sésame") as client,
+        LocalCluster(map_slots=1, secret="sésame, ouvre-toi".encode()) as own,
+        Client(own.address, secret="sésame, ouvre-toi") as client,
         client.executor() as executor,
     ):
         assert executor.submit(abs, -1).result() == 1

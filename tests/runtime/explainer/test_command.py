@@ -97,7 +97,7 @@ def test_a_class_that_a_function_joined_is_found_again(tmp_path: Path) -> None:
 def test_a_running_node_is_asked() -> None:
     shop = Shop()
     shop.stock.insert(("tea", 1))
-    with Node(shop, "127.0.0.1:0", secret="s") as node:
+    with Node(shop, "127.0.0.1:0", secret="a secret of the tests") as node:
         until_sync(lambda: len(shop.scarce))
-        assert "inserted from outside" in explain("--connect", node.address, "--secret", "s", "--why", "scarce", "tea")
-        assert "stock  1" in explain("--connect", node.address, "--secret", "s")
+        assert "inserted from outside" in explain("--connect", node.address, "--secret", "a secret of the tests", "--why", "scarce", "tea")
+        assert "stock  1" in explain("--connect", node.address, "--secret", "a secret of the tests")

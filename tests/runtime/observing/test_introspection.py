@@ -70,7 +70,7 @@ async def watching(secret: str | None = None, timeout_s: float = 120) -> AsyncIt
 async def test_a_node_tells_what_it_does_and_holds_and_ticks_no_more_for_it() -> None:
     program = Shelf(provenance=True, profile=True)
     program.held.insert(*((f"n{i}", i) for i in range(300)))
-    async with Node(program, "127.0.0.1:0", secret="s") as node, Node(Shelf(), "127.0.0.1:0", secret="s") as client, watching("s") as ask:
+    async with Node(program, "127.0.0.1:0", secret="a secret of the tests") as node, Node(Shelf(), "127.0.0.1:0", secret="a secret of the tests") as client, watching("a secret of the tests") as ask:
         program.boss.insert((node.address,))
         await until(lambda: len(program.boss) == 1)
         ticks = node.counters.ticks
@@ -115,7 +115,7 @@ async def test_a_collection_that_is_named_and_not_there_is_an_error_at_once(name
 
 
 async def test_only_who_knows_the_secret_may_ask() -> None:
-    async with Node(Shelf(), "127.0.0.1:0", secret="s") as node, watching("other", timeout_s=0.2) as ask:
+    async with Node(Shelf(), "127.0.0.1:0", secret="a secret of the tests") as node, watching("another secret, as long", timeout_s=0.2) as ask:
         with pytest.raises(TimeoutError):
             await ask(node.address, "who")
 

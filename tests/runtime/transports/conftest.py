@@ -27,7 +27,7 @@ def ann_tls(shared_certificates):
 def credentials(request, server_tls, ann_tls):
     """The options of a server, and those of a client."""
     if "certificate" not in request.param:
-        return [{"secret": "ours" if request.param == "a secret" else None}] * 2
+        return [{"secret": "the secret of our side" if request.param == "a secret" else None}] * 2
     of_server = {"tls": server_tls, "users": lambda user, name, row: user.owns(row.client)}
     return of_server, {"tls": ann_tls if "user" in request.param else server_tls}
 

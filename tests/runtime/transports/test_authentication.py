@@ -8,6 +8,9 @@ import pytest
 from bloompy.errors import AuthenticationError, WireError
 from bloompy.runtime.transports.connections.authentication_handshake import ClientHandshake, FrameAuthenticator, ServerHandshake, Welcome
 
+SECRET = b"a secret of the tests"
+OTHER_SECRET = b"another secret, as long"
+
 
 def session(caller_secret: bytes | None, listener_secret: bytes | None) -> tuple[FrameAuthenticator, FrameAuthenticator]:
     """Return the two authenticators of a session with tags, as in a simulation."""
@@ -22,9 +25,9 @@ def session(caller_secret: bytes | None, listener_secret: bytes | None) -> tuple
 @pytest.mark.parametrize(
     ("caller", "listener", "message"),
     [
-        (b"s", b"t", "that was called does not know the secret"),
-        (b"s", None, "that was called does not know the secret"),
-        (None, b"s", "(?s)has a secret, but this node has none.*same secret"),
+        (SECRET, OTHER_SECRET, "that was called does not know the secret"),
+        (SECRET, None, "that was called does not know the secret"),
+        (None, SECRET, "(?s)has a secret, but this node has none.*same secret"),
     ],
 )
 def test_a_caller_talks_to_no_listener_of_another_secret(caller: bytes | None, listener: bytes | None, message: str) -> None:
@@ -34,18 +37,18 @@ def test_a_caller_talks_to_no_listener_of_another_secret(caller: bytes | None, l
 
 @pytest.mark.parametrize("proof", ["none", "garbage", "the listener's own", "of another session", "for a listener without a secret"])
 def test_a_listener_accepts_no_caller_without_the_secret(proof: str) -> None:
-    caller, listener = ClientHandshake(b"s", "a:1"), ServerHandshake(None if "without" in proof else b"s", "b:2")
+    caller, listener = ClientHandshake(SECRET, "a:1"), ServerHandshake(None if "without" in proof else SECRET, "b:2")
     welcome, _ = listener.welcome(caller.hello)
     given = {"none": b"", "the listener's own": msgspec.msgpack.decode(welcome, type=Welcome).proof}.get(proof, b"x" * 32)
     if proof == "of another session":
-        given, _ = caller.answer(ServerHandshake(b"s", "b:2").welcome(caller.hello)[0])
+        given, _ = caller.answer(ServerHandshake(SECRET, "b:2").welcome(caller.hello)[0])
     with pytest.raises(AuthenticationError, match="the caller (does not know the|has a) secret"):
         listener.accept(given)
 
 
 @pytest.mark.parametrize("attack", ["change", "repeat", "leave out", "no tag"])
 def test_the_seal_shows_every_tampering(attack: str) -> None:
-    sending, receiving = session(b"s", b"s")
+    sending, receiving = session(SECRET, SECRET)
     first, second = sending.close(b"first"), sending.close(b"second")
     if attack == "repeat":
         receiving.open(first)

@@ -40,6 +40,10 @@ from tests.relay import Relay
 from tests.runtime.programs import KeyValue, Protocol
 from tests.runtime.waiting import PATIENCE_S
 
+SECRET = "a secret of the tests"
+OTHER_SECRET = "another secret, as long"
+OLD_SECRET = "the old secret of the tests"
+NEW_SECRET = "the new secret of the tests"
 LOCAL = "127.0.0.1:0"
 MARK = b"the exam questions"
 
@@ -133,7 +137,7 @@ def test_a_client_refuses_a_server_that_ignores_the_key_and_shows_a_certificate(
 
 def greeted():
     """Return a caller and a listener that have exchanged their proofs."""
-    caller, listener = ClientHandshake(b"s", "a:1"), ServerHandshake(b"s", "b:2")
+    caller, listener = ClientHandshake(SECRET.encode(), "a:1"), ServerHandshake(SECRET.encode(), "b:2")
     listener.accept(caller.answer(listener.welcome(caller.hello)[0])[0])
     return caller, listener
 
@@ -215,7 +219,13 @@ FAILURES = (AuthenticationError, FetchFailed, ConnectionError)
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("ours", "theirs"), [("s", "s"), (["old", "new"], "new"), ("old", ["new", "old"]), (["old", "new"], ["new", "old"])]
+    ("ours", "theirs"),
+    [
+        (SECRET, SECRET),
+        ([OLD_SECRET, NEW_SECRET], NEW_SECRET),
+        (OLD_SECRET, [NEW_SECRET, OLD_SECRET]),
+        ([OLD_SECRET, NEW_SECRET], [NEW_SECRET, OLD_SECRET]),
+    ],
 )
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_nothing_is_readable_even_during_a_rotation(protocol, ours, theirs, tmp_path):
@@ -234,10 +244,10 @@ def test_the_secret_of_the_account_encrypts_too(protocol, tmp_path, monkeypatch)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("theirs", ["another", None])
+@pytest.mark.parametrize("theirs", [OTHER_SECRET, None])
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_a_client_without_the_secret_gets_nothing(protocol, theirs, tmp_path):
-    with protocol("s", tmp_path) as (address, get), pytest.raises(FAILURES):
+    with protocol(SECRET, tmp_path) as (address, get), pytest.raises(FAILURES):
         get(address, theirs)
 
 
@@ -268,9 +278,9 @@ DOWNGRADES = [
 @pytest.mark.slow
 @pytest.mark.parametrize(("protocol", "alter"), DOWNGRADES)
 def test_nobody_on_the_way_can_switch_encryption_off(protocol, alter, tmp_path):
-    with protocol("s", tmp_path) as (address, get), Relay(address, alter=alter) as relay:
+    with protocol(SECRET, tmp_path) as (address, get), Relay(address, alter=alter) as relay:
         with pytest.raises((AuthenticationError, FetchFailed)):
-            get(relay.address, "s")
+            get(relay.address, SECRET)
         assert MARK not in relay.passed
 
 
@@ -284,8 +294,8 @@ def test_a_changed_byte_ends_the_connection(protocol, changed, tmp_path):
 
     if protocol is map_output:  # It has no proofs, so its exchange is one turn shorter.
         changed = changed[0], changed[1] - (changed[0] == "forward")
-    with protocol("s", tmp_path) as (address, get), Relay(address, alter=flip) as relay, pytest.raises(FAILURES):
-        get(relay.address, "s")
+    with protocol(SECRET, tmp_path) as (address, get), Relay(address, alter=flip) as relay, pytest.raises(FAILURES):
+        get(relay.address, SECRET)
 
 
 @pytest.mark.slow
@@ -295,8 +305,8 @@ def test_unencrypted_bytes_before_tls_count_for_nothing(turn, forged, tmp_path):
     def append(direction, number, data):
         return data + forged if (direction, number) == turn else data
 
-    with messages("s", tmp_path) as (address, get), Relay(address, alter=append) as relay:
-        assert get(relay.address, "s") == MARK
+    with messages(SECRET, tmp_path) as (address, get), Relay(address, alter=append) as relay:
+        assert get(relay.address, SECRET) == MARK
         assert MARK not in relay.passed
 
 
@@ -315,10 +325,10 @@ def decline_encryption(side, monkeypatch):
 @pytest.mark.parametrize("side", ["client", "server"])
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_a_peer_that_has_the_secret_but_declines_encryption_is_refused(protocol, side, tmp_path, monkeypatch):
-    with protocol("s", tmp_path) as (address, get), Relay(address) as relay:
+    with protocol(SECRET, tmp_path) as (address, get), Relay(address) as relay:
         decline_encryption(side, monkeypatch)
         with pytest.raises((AuthenticationError, FetchFailed)) as caught:
-            get(relay.address, "s")
+            get(relay.address, SECRET)
         if side == "server":
             assert "declines encryption, which a secret requires" in str(caught.value)
         else:
@@ -328,9 +338,9 @@ def test_a_peer_that_has_the_secret_but_declines_encryption_is_refused(protocol,
 
 @pytest.mark.slow
 def test_a_client_of_a_service_does_not_blame_the_secret_if_the_server_declines_encryption(monkeypatch):
-    with bloompy_paxos.LocalCluster(1, secret="s") as cluster:
+    with bloompy_paxos.LocalCluster(1, secret=SECRET) as cluster:
         decline_encryption("server", monkeypatch)
-        with bloompy_paxos.Client(cluster.addresses, "s", timeout_s=PATIENCE_S) as store, pytest.raises(EncryptionDeclined):
+        with bloompy_paxos.Client(cluster.addresses, SECRET, timeout_s=PATIENCE_S) as store, pytest.raises(EncryptionDeclined):
             store.get("key")
 
 
@@ -353,16 +363,20 @@ def test_a_blocking_socket_never_takes_unencrypted_bytes_for_decrypted_ones(prot
     def append(direction, number, data):
         return data + with_length_prefix(ACCEPTED) if (direction, number) == ("back", 0) else data
 
-    with protocol("s", tmp_path) as (address, get), Relay(address, alter=append) as relay, pytest.raises(AuthenticationError, match="TLS"):
-        get(relay.address, "s")
+    with (
+        protocol(SECRET, tmp_path) as (address, get),
+        Relay(address, alter=append) as relay,
+        pytest.raises(AuthenticationError, match="TLS"),
+    ):
+        get(relay.address, SECRET)
 
 
 def test_a_python_without_pre_shared_keys_starts_only_with_certificates(monkeypatch, server_tls):
     monkeypatch.setattr(ssl, "HAS_PSK", False)
     for listen in (LOCAL, None):
-        with pytest.raises(AuthenticationError, match="(?s)lacks pre-shared keys.*--tls"), Node(Protocol(), listen, secret="s"):
+        with pytest.raises(AuthenticationError, match="(?s)lacks pre-shared keys.*--tls"), Node(Protocol(), listen, secret=SECRET):
             pass
     monkeypatch.setattr(own_account, "KNOWS_OWNERS", False)
-    for options in ({"secret": "s", "tls": server_tls}, {}):
+    for options in ({"secret": SECRET, "tls": server_tls}, {}):
         with Node(KeyValue(), LOCAL, store=MemoryStore(), **options) as server, Node(Protocol(), **options) as client:
             client.call_sync("put", (server.address, client.address, 1, "k", "v"), reply="stored", timeout_s=PATIENCE_S)

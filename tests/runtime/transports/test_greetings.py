@@ -12,6 +12,11 @@ from bloompy.runtime.transports.greeting_probe import greetings_at
 from tests.runtime.programs import KeyValue, Protocol, put
 from tests.runtime.waiting import until
 
+SECRET = "a secret of the tests"
+OTHER_SECRET = "another secret, as long"
+OLD_SECRET = "the old secret of the tests"
+NEW_SECRET = "the new secret of the tests"
+
 pytestmark = pytest.mark.anyio
 
 LOCAL = "127.0.0.1:0"
@@ -24,14 +29,14 @@ def test_versions_are_compared_as_numbers():
 
 async def test_peers_know_each_others_greeting():
     heard = {}
-    async with Node(KeyValue(), LOCAL, secret="s") as server, Node(Protocol(), LOCAL, secret="s") as client:
+    async with Node(KeyValue(), LOCAL, secret=SECRET) as server, Node(Protocol(), LOCAL, secret=SECRET) as client:
         server.transport.greeting = Greeting(features=("lamps",))
         server.transport.on_greeting = heard.__setitem__
         await put(client, server)
         assert heard == {client.address: Greeting(version())}
         assert client.transport.greeting_of(server.address).features == ("lamps",)
-        assert await greetings_at([server.address], "s") == {server.address: server.transport.greeting}
-        assert await greetings_at([server.address], "another") == {}
+        assert await greetings_at([server.address], SECRET) == {server.address: server.transport.greeting}
+        assert await greetings_at([server.address], OTHER_SECRET) == {}
 
 
 @pytest.mark.parametrize("newer_calls", [False, True])
@@ -56,7 +61,7 @@ async def test_a_peer_that_is_refused_for_its_greeting_is_told_why():
         assert not server.program.data
 
 
-STEPS = ["old", ["old", "new"], ["new", "old"], "new"]
+STEPS = [OLD_SECRET, [OLD_SECRET, NEW_SECRET], [NEW_SECRET, OLD_SECRET], NEW_SECRET]
 
 
 @pytest.mark.slow
@@ -68,10 +73,11 @@ async def test_a_secret_can_be_changed_one_node_at_a_time(ours, theirs):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("secret", "is_let_in"), [("old", True), ("new", True), ("other", False), (["other", "third"], False), (None, False)]
+    ("secret", "is_let_in"),
+    [(OLD_SECRET, True), (NEW_SECRET, True), (OTHER_SECRET, False), ([OTHER_SECRET, "a third secret, as long"], False), (None, False)],
 )
 async def test_a_node_with_two_secrets_lets_in_those_who_know_either(secret, is_let_in):
-    async with Node(KeyValue(), LOCAL, secret=["old", "new"]) as server, Node(Protocol(), LOCAL, secret=secret) as client:
+    async with Node(KeyValue(), LOCAL, secret=[OLD_SECRET, NEW_SECRET]) as server, Node(Protocol(), LOCAL, secret=secret) as client:
         client.send("put", (server.address, client.address, 1, "k", "v"))
         await until(lambda: client.counters.frames_received or client.counters.refused)
         assert bool(server.program.data) == is_let_in

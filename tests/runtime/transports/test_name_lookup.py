@@ -214,7 +214,7 @@ def test_a_worker_that_starts_before_its_master_announces_the_family_that_refuse
 
 async def test_a_server_listens_on_both_addresses_of_its_name(names, tmp_path):
     names.addresses["server"] = [IPV6, "127.0.0.1"]
-    async with DataNodeServer("127.0.0.1:1", tmp_path, "server:0", "ours") as server:
+    async with DataNodeServer("127.0.0.1:1", tmp_path, "server:0", "the secret of our side") as server:
         for address in (server.address, server.data):
             assert accepts(IPV6, split_address(address)[1])
             assert accepts("127.0.0.1", split_address(address)[1])
@@ -222,5 +222,5 @@ async def test_a_server_listens_on_both_addresses_of_its_name(names, tmp_path):
 
 def test_map_output_is_served_under_a_name_without_ipv4(names, tmp_path):
     names.addresses["server"] = [IPV6]
-    with closing(ShuffleServer(tmp_path, b"ours", "server")) as server:
+    with closing(ShuffleServer(tmp_path, b"the secret of our side", "server")) as server:
         assert accepts(IPV6, server.port)

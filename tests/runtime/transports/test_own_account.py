@@ -172,7 +172,11 @@ def test_a_call_between_accounts_fails_at_once(call, foreign_to, message):
 @needs_other_account
 @pytest.mark.parametrize("foreign_to", ["client", "server"])
 def test_accounts_that_share_a_secret_share_a_server(foreign_to):
-    with Node(KeyValue(), LOCAL, secret="s") as server, Relay(server.address, foreign_to) as relay, Node(Protocol(), secret="s") as client:
+    with (
+        Node(KeyValue(), LOCAL, secret="a secret of the tests") as server,
+        Relay(server.address, foreign_to) as relay,
+        Node(Protocol(), secret="a secret of the tests") as client,
+    ):
         client.call_sync("put", (relay.address, client.address, 1, "k", "v"), reply="stored", timeout_s=PATIENCE_S)
 
 
@@ -238,7 +242,7 @@ async def test_udp_drops_the_datagrams_of_another_account():
 
 def test_udp_stays_on_the_machine_and_takes_no_secret():
     with pytest.raises(TransportError, match="(?s)cannot be encrypted.*use TCP"):
-        UdpTransport(LOCAL, secret="s")
+        UdpTransport(LOCAL, secret="a secret of the tests")
     for listen in ("0.0.0.0:0", "[::]:0", "192.0.2.1:4000"):
         with pytest.raises(AuthenticationError, match="(?s)other machines.*use TCP"), Node(KeyValue(), transport=UdpTransport(listen)):
             pass

@@ -25,6 +25,8 @@ from bloompy_mr.tracker.tasktracker import TaskTracker
 from tests.runtime.transports.fake_names import accepts
 from tests.runtime.transports.test_return_paths import Echo, Messages, echoed
 
+SECRET = "the secret of our side"
+
 pytestmark = [pytest.mark.anyio, pytest.mark.skipif(sys.platform != "linux", reason="only Linux has all of 127.0.0.0/8 on loopback")]
 
 OTHER_INTERFACE = "127.0.0.9"
@@ -70,7 +72,7 @@ def test_a_machine_that_is_called_localhost_stays_on_loopback(names):
 
 @pytest.mark.usefixtures("debian")
 async def test_a_node_is_reachable_under_its_own_name(caplog):
-    async with Node(Echo(), "h1:0", secret="ours") as server, Node(Messages(), secret="ours") as client:
+    async with Node(Echo(), "h1:0", secret=SECRET) as server, Node(Messages(), secret=SECRET) as client:
         assert server.address.startswith("h1:")
         assert is_open_to_others(server.address)
         assert await echoed(client, server) == "hello"
@@ -80,14 +82,14 @@ async def test_a_node_is_reachable_under_its_own_name(caplog):
 @pytest.mark.usefixtures("debian")
 @pytest.mark.parametrize(("host", "is_warned"), [("dev.test", True), ("h1.test", True), ("localhost", False), ("127.0.1.1", False)])
 async def test_an_alias_of_localhost_stays_on_loopback(host, is_warned, caplog):
-    async with Node(Echo(), f"{host}:0", secret="ours") as server:
+    async with Node(Echo(), f"{host}:0", secret=SECRET) as server:
         assert not is_open_to_others(server.address)
     remedy = f"pass --listen 0.0.0.0:PORT --address {host}:PORT"
     assert [remedy in warning for warning in warnings_in(caplog)] == [True] * is_warned
 
 
 @pytest.mark.usefixtures("debian")
-@pytest.mark.parametrize(("secret", "open_to_all"), [("ours", False), ("ours", True), (None, True)])
+@pytest.mark.parametrize(("secret", "open_to_all"), [(SECRET, False), (SECRET, True), (None, True)])
 async def test_a_web_port_is_opened_to_others_only_if_it_authenticates(secret, open_to_all, caplog):
     async with WebServer(None, "h1:0", secret=secret, open_to_all=open_to_all) as server:
         assert is_open_to_others(server.address) == (not open_to_all)
@@ -98,7 +100,7 @@ async def test_a_web_port_is_opened_to_others_only_if_it_authenticates(secret, o
 @pytest.mark.usefixtures("debian")
 async def test_the_ports_of_a_namenode_without_authentication_stay_on_loopback(tmp_path, caplog):
     ports = {"hdfs": HdfsSettings("h1:0", authentication=False), "web": HttpSettings("h1:0", authentication=False)}
-    async with NameNodeServer("h1:0", tmp_path / "names.db", "ours", **ports) as server:
+    async with NameNodeServer("h1:0", tmp_path / "names.db", SECRET, **ports) as server:
         assert is_open_to_others(server.address)
         assert not is_open_to_others(server.hdfs)
         assert not is_open_to_others(server.web)
@@ -107,7 +109,7 @@ async def test_the_ports_of_a_namenode_without_authentication_stay_on_loopback(t
 
 @pytest.mark.usefixtures("debian")
 async def test_a_datanode_beside_its_namenode_announces_the_name(tmp_path):
-    async with DataNodeServer(NOBODY, tmp_path, _default_listen_address(["h1:8001"], "ours"), "ours") as server:
+    async with DataNodeServer(NOBODY, tmp_path, _default_listen_address(["h1:8001"], SECRET), SECRET) as server:
         for address in (server.address, server.data):
             assert address.startswith("h1:")
             assert is_open_to_others(address)
@@ -115,7 +117,7 @@ async def test_a_datanode_beside_its_namenode_announces_the_name(tmp_path):
 
 @pytest.mark.usefixtures("debian")
 def test_a_tasktracker_beside_its_jobtracker_announces_the_name():
-    with TaskTracker("h1:1", secret="ours") as tracker:
+    with TaskTracker("h1:1", secret=SECRET) as tracker:
         for address in (tracker.node.address, tracker.program.data_address):
             assert address.startswith("h1:")
             assert is_open_to_others(address)
@@ -124,7 +126,7 @@ def test_a_tasktracker_beside_its_jobtracker_announces_the_name():
 @pytest.mark.usefixtures("debian")
 @pytest.mark.parametrize("listen", ["h1:0", "0.0.0.0:0"])
 def test_an_executor_beside_its_jobtracker_announces_the_name(listen):
-    with closing(CallServer(listen, "h1:9001", b"ours", lambda number: None)) as server:
+    with closing(CallServer(listen, "h1:9001", SECRET.encode(), lambda number: None)) as server:
         assert server.work.host == "h1"
         assert accepts(OTHER_INTERFACE, server.work.port)
 

@@ -64,7 +64,10 @@ sockets = pytest.mark.parametrize("join", [joining("tcp"), joining("udp")], ids=
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("kind", "secret"), [("udp", None), ("memory", None), ("tcp", None), ("tcp", "a secret"), ("tcp", b"a secret")])
+@pytest.mark.parametrize(
+    ("kind", "secret"),
+    [("udp", None), ("memory", None), ("tcp", None), ("tcp", "a secret of the tests"), ("tcp", b"a secret of the tests")],
+)
 async def test_a_request_arrives_and_its_reply(kind: str, secret: Any) -> None:
     join = joining(kind)
     async with Node(KeyValue(), **join(secret=secret)) as server, Node(Protocol(), **join(secret=secret)) as client:
@@ -108,7 +111,10 @@ async def test_a_row_that_does_not_fit_is_set_aside_by_its_sender(join: Any) -> 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("ours", "theirs"), [("a", "b"), ("a", None), (None, "b")])
+@pytest.mark.parametrize(
+    ("ours", "theirs"),
+    [("a secret of the tests", "another secret, as long"), ("a secret of the tests", None), (None, "another secret, as long")],
+)
 async def test_nodes_of_different_secrets_do_not_talk(ours: str | None, theirs: str | None) -> None:
     join = joining("tcp")
     async with Node(KeyValue(), **join(secret=ours)) as server, Node(Protocol(), **join(secret=theirs)) as client:
@@ -143,7 +149,7 @@ def test_a_secret_is_not_empty_and_shows_nowhere() -> None:
     for secret in ("", 5):
         with pytest.raises(UsageError, match="a secret must be a str or bytes, and not empty"):
             Node(KeyValue(), listen=LOCAL, secret=secret)  # type: ignore[arg-type]
-    node = Node(KeyValue(), listen=LOCAL, secret="hunter2")
+    node = Node(KeyValue(), listen=LOCAL, secret="hunter2 hunter2 hunter2")
     assert "hunter2" not in f"{node!r} {node._transport!r}"
 
 
@@ -434,12 +440,12 @@ async def test_tls_needs_a_secret_or_certificates_of_clients(certificate: tuple[
         server.verify_mode = ssl.CERT_REQUIRED
         server.load_verify_locations(certificate[0])
         client.load_cert_chain(*certificate)
-    tls, secret = TLS(server, client), None if of_clients else "a"
+    tls, secret = TLS(server, client), None if of_clients else "a secret of the tests"
     assert tls.authenticates == of_clients
     async with Node(KeyValue(), listen=LOCAL, tls=tls, secret=secret) as node:
         await works(node, tls=tls, secret=secret)
         async with raw(node) as peer:
-            peer.send(ClientHandshake(b"a", "").hello)
+            peer.send(ClientHandshake(b"a secret of the tests", "").hello)
             await peer.ended()
     if not of_clients:
         with pytest.raises(AuthenticationError, match="can be reached from other machines"):

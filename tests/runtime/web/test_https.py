@@ -18,6 +18,9 @@ from bloompy.runtime.web.messages import HttpRequest, HttpResponse, text
 from bloompy.runtime.web.server import WebServer
 from tests.runtime.certificates.issuing import Certificates, trust
 
+OLD_SECRET = "the old secret of the tests"
+NEW_SECRET = "the new secret of the tests"
+
 
 async def again(request: HttpRequest) -> AsyncGenerator[bytes]:
     yield await request.body.whole()
@@ -69,9 +72,9 @@ def test_only_a_server_s_certificate_opens_what_is_not_public(certificates: Cert
 
 @pytest.mark.parametrize("has_tls", [False, True])
 def test_either_of_two_secrets_is_the_password(certificates: Certificates, has_tls: bool) -> None:
-    with served(secret=["old", "new"], tls=certificates.server() if has_tls else None) as server:
+    with served(secret=[OLD_SECRET, NEW_SECRET], tls=certificates.server() if has_tls else None) as server:
         context = context_of(certificates) if has_tls else None
-        assert [asked(server.url, context, password=one)[0] for one in ("old", "new", "other", "")] == [200, 200, 401, 401]
+        assert [asked(server.url, context, password=one)[0] for one in (OLD_SECRET, NEW_SECRET, "other", "")] == [200, 200, 401, 401]
 
 
 @pytest.mark.slow
