@@ -38,17 +38,14 @@ def test_certificates_say_what_was_asked_for_and_are_private(run, tmp_path):
     assert not [path for path in tmp_path.rglob("*") if path.stat().st_mode & 0o077]
 
 
-@pytest.mark.parametrize(
-    ("words", "said"),
-    [
-        ("authority ca", "keys are never overwritten"),
-        ("user ann --authority ca --out ca", "keys are never overwritten"),
-        ("server h1:4001 --authority ca --out h1", "without its port"),
-        ("user a:b --authority ca --out ab", "cannot be called 'a:b'"),
-        ("user ann --authority . --out ann", "is not an authority"),
-        ("show .", "has no file ca.pem"),
-    ],
-)
+@pytest.mark.parametrize(("words", "said"), [
+    ("authority ca", "keys are never overwritten"),
+    ("user ann --authority ca --out ca", "keys are never overwritten"),
+    ("server h1:4001 --authority ca --out h1", "without its port"),
+    ("user a:b --authority ca --out ab", "cannot be called 'a:b'"),
+    ("user ann --authority . --out ann", "is not an authority"),
+    ("show .", "has no file ca.pem"),
+])
 def test_a_rejected_command_says_why_and_changes_nothing(run, tmp_path, words, said):
     before = files_in(tmp_path)
     assert said in run(f"cert {words}", status=1)
@@ -56,14 +53,7 @@ def test_a_rejected_command_says_why_and_changes_nothing(run, tmp_path, words, s
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "option",
-    [
-        "--secret-file",
-        "--secret a-secret-of-the-tests --second-secret-file",
-        "--secret a-secret-of-the-tests --web 127.0.0.1:0 --web-secret-file",
-    ],
-)
+@pytest.mark.parametrize("option", ["--secret-file", "--secret a-secret-of-the-tests --second-secret-file", "--secret a-secret-of-the-tests --web 127.0.0.1:0 --web-secret-file"])
 @pytest.mark.parametrize("content", [b"", b" \r\n", b"\xef\xbb\xbf\n"])
 def test_an_empty_secret_file_is_an_error(run, tmp_path, option, content):
     (tmp_path / "secret").write_bytes(content)

@@ -32,6 +32,7 @@ SECRET = b"a secret of the tests"
 JOBS = Path(__file__).with_name("jobs")
 
 
+
 def jobtracker():
     return jobtracker_node(make_jobtracker(secret=SECRET), "127.0.0.1:0", secret=SECRET)
 
@@ -98,12 +99,7 @@ def check_kept_jobs(kept: Path) -> None:
     """Run each job in a directory of its own, and compare its output with the one that its client has accepted."""
     if mismatch := python_mismatch(jobfile.settings_of((kept / "01" / "settings").read_bytes()).python, "this test"):
         pytest.skip(mismatch)
-    with (
-        ExitStack() as directories,
-        jobtracker() as node,
-        TaskTracker(node.address, secret=SECRET),
-        Client(node.address, secret=SECRET) as client,
-    ):
+    with ExitStack() as directories, jobtracker() as node, TaskTracker(node.address, secret=SECRET), Client(node.address, secret=SECRET) as client:
         for folder in sorted(kept.iterdir()):
             directory = directories.enter_context(tempfile.TemporaryDirectory(prefix=WORK.name.rstrip("0"), dir=WORK.parent))
             file = moved_job(folder, Path(directory))
@@ -111,9 +107,7 @@ def check_kept_jobs(kept: Path) -> None:
             if not settings.output:  # The tasks of an executor would call their client.
                 assert isinstance(jobfile.load(file, SECRET)[0], Work)
                 continue
-            client.wait(
-                client.submit_file(folder.name, file, ((),) * len(settings.splits), settings.reduces, 0, settings.user), timeout_s=120
-            )
+            client.wait(client.submit_file(folder.name, file, ((),) * len(settings.splits), settings.reduces, 0, settings.user), timeout_s=120)
             is_step = bool(settings.run)
             assert parts_in(Path(settings.output), is_step) == parts_in(folder / "output", is_step) != {}, folder.name
 

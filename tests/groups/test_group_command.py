@@ -55,9 +55,7 @@ def items_in(path: Path, program: Any) -> dict[str, Any]:
 def test_status_shows_who_leads_and_who_is_down(replicas: Group) -> None:
     first, second, third = replicas.members
     replicas.stop(third)
-    wait_for(
-        lambda: sorted(member["role"][:4] for member in status_of(replicas.directory.path).values()) == ["down", "foll", "lead"], "roles"
-    )
+    wait_for(lambda: sorted(member["role"][:4] for member in status_of(replicas.directory.path).values()) == ["down", "foll", "lead"], "roles")
     assert "Connection refused" in status_of(replicas.address)[third]["role"]
     assert "whole address" in refused("group", "status", "--group", f"{first}/{second}")
     replicas.stop(second)
@@ -81,9 +79,7 @@ def test_a_new_replica_takes_the_place_of_a_lost_one(replicas: Group, monkeypatc
     for _ in range(3):  # The log drops its first entries.
         replicas.fill()
     logs = [node._group_start.replica.port for node in replicas.nodes.values()]
-    wait_for(
-        lambda: all(any(slot for (slot,) in list(log.read("truncated").values())) for log in logs), "the timer that truncates the logs"
-    )
+    wait_for(lambda: all(any(slot for (slot,) in list(log.read("truncated").values())) for log in logs), "the timer that truncates the logs")
     replicas.start(programs.Replicated, new, joins=1)
     assert new in done("group", "add", new, *at)
     replicas.wait_until_copied()
@@ -185,9 +181,7 @@ def test_a_backup_becomes_a_group_with_other_partitions(replicas: Group, tmp_pat
     replicas.stop()
     with pytest.raises(GroupMismatch, match="is a backup"):
         replicas.start(programs.Replicated, store=tmp_path / "monday" / "partition1.db")
-    assert "is the store of" in refused(
-        "group", "restore", f"{PROGRAMS}:ReplicatedUnrelated", tmp_path / "monday", "--into", tmp_path / "x"
-    )
+    assert "is the store of" in refused("group", "restore", f"{PROGRAMS}:ReplicatedUnrelated", tmp_path / "monday", "--into", tmp_path / "x")
     done("group", "restore", f"{PROGRAMS}:Both", tmp_path / "monday", "--into", tmp_path / "both")
     with Group(tmp_path / "both") as both:
         both.start(programs.Both)
@@ -260,9 +254,7 @@ def test_repartition_needs_each_partition_of_one_group(single: Path, tmp_path: P
     assert not (tmp_path / "new").exists()
 
 
-def test_an_interrupted_repartition_cannot_be_started_but_can_be_repeated(
-    single: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_an_interrupted_repartition_cannot_be_started_but_can_be_repeated(single: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     into = tmp_path / "new"
     command = ("group", "repartition", f"{PROGRAMS}:Split", single, "--partitions", 3, "--into", into)
     finish = repartitioning._finish

@@ -22,8 +22,8 @@ class Announcer(Store):
 
     @rule
     def read(self):
-        self.answer < ~((g.client, g.no, "x" * g.key) for g in self.get)
-        self.answer < ~((a.client, a.no, "news") for a in self.announce)
+        self.answer <~ ((g.client, g.no, "x" * g.key) for g in self.get)
+        self.answer <~ ((a.client, a.no, "news") for a in self.announce)
 
 
 Announcers = replicated(Announcer, **LOG)
@@ -45,10 +45,7 @@ def test_a_reply_that_is_too_large_fails_its_call(tmp_path):
 
 @pytest.mark.parametrize("calls", ["the group", "one node"])
 def test_a_call_with_the_wrong_secret_says_so(calls, tmp_path):
-    with (
-        Group.new(tmp_path, replicas=3, secret="the secret of our side") as group,
-        Node(Messages(), secret="the secret of their side", limits=UNRECORDED) as client,
-    ):
+    with Group.new(tmp_path, replicas=3, secret="the secret of our side") as group, Node(Messages(), secret="the secret of their side", limits=UNRECORDED) as client:
         group.start(Announcers)
         address = group.address if calls == "the group" else group.members[0]
         client.send("get", (address, client.address, 0, 0))

@@ -180,9 +180,7 @@ def test_a_replica_with_another_address_than_it_listens_on_and_its_health(tmp_pa
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "number"), [("Split", signal.SIGTERM), ("SplitForgetful", signal.SIGKILL)])
 def test_a_local_group_restarts_a_killed_member_and_ends_with_its_command(tmp_path: Path, name: str, number: int) -> None:
-    with running(
-        tmp_path, f"{FILE}:{name}", "--local", "--store", "group", "--secret", "a secret of the tests", "--log-format", "json"
-    ) as process:
+    with running(tmp_path, f"{FILE}:{name}", "--local", "--store", "group", "--secret", "a secret of the tests", "--log-format", "json") as process:
         printed(tmp_path, process, "^group ")
         group = Group(tmp_path / "group", secret="a secret of the tests")
         if name == "Split":

@@ -254,17 +254,10 @@ def test_an_absent_jobtracker_and_a_wrong_secret(cluster: LocalCluster, caplog: 
         held.bind(("127.0.0.1", 0))
         nobody = f"127.0.0.1:{held.getsockname()[1]}"
         message = rf"the JobTracker at {nobody} \(Connection refused\) did not answer in 3 s"
-        with (
-            caplog.at_level(logging.WARNING),
-            Client(nobody, secret=SECRET, timeout_s=3.0) as client,
-            pytest.raises(CallTimeout, match=message),
-        ):
+        with caplog.at_level(logging.WARNING), Client(nobody, secret=SECRET, timeout_s=3.0) as client, pytest.raises(CallTimeout, match=message):
             client.jobs()
     assert f"no answer yet from the JobTracker at {nobody} (Connection refused); trying for up to 3 s" in caplog.messages
-    with (
-        Client(cluster.address, secret=b"another secret, as long", timeout_s=600.0) as client,
-        pytest.raises(CallTimeout, match="answers, but has another secret"),
-    ):
+    with Client(cluster.address, secret=b"another secret, as long", timeout_s=600.0) as client, pytest.raises(CallTimeout, match="answers, but has another secret"):
         client.jobs()  # without waiting for its end
     with TaskTracker(cluster.address, secret=b"another secret, as long", heartbeat_s=0.2) as tracker:
         assert "does not know the secret" in until(lambda: tracker.trouble)
@@ -274,9 +267,7 @@ def test_an_absent_jobtracker_and_a_wrong_secret(cluster: LocalCluster, caplog: 
     (None, "no TaskTracker is connected to the JobTracker at "), ((0, 1), "no TaskTracker has a slot for map tasks"),
     ((1, 0), "no TaskTracker has a slot for reduce tasks"), ((1, 1), ""),
 ], ids=str)  # fmt: skip
-def test_what_a_job_waits_for_is_told(
-    cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch, slots: tuple[int, int] | None, why: str
-) -> None:
+def test_what_a_job_waits_for_is_told(cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch, slots: tuple[int, int] | None, why: str) -> None:
     client, status = cluster.client, JobStatus(999, "a job", "RUNNING", 0.0, 0.0, "", 2, 0, 0.0, 1, 0, 0.0, {}, {})
     monkeypatch.setattr(client, "trackers", lambda: [ListedTracker("t", "h", *slots)] if slots else [])
     monkeypatch.setattr(client, "status", lambda jobid: status)
@@ -386,9 +377,7 @@ def test_a_job_with_a_begin_and_an_end_side_files_named_outputs_and_logs(
 
     monkeypatch.setattr("bloompy_mr.data.shuffle_transfer.ShuffleFetcher._connect", unreachable)
     assert not list(cluster.client.logs(status.jobid))
-    assert (
-        caplog.text.count("whose data port must be reachable: a firewall") == 2
-    )  # once for each tracker: neither said nor waited for at each task
+    assert caplog.text.count("whose data port must be reachable: a firewall") == 2  # once for each tracker: neither said nor waited for at each task
 
 
 @pytest.mark.slow

@@ -378,19 +378,13 @@ def test_hosted_tasktrackers_get_the_path_of_their_certificate(certificates: Cer
 
     with Elsewhere({"a": 1}, tls=certificates.server()) as cluster, cluster.client.executor() as executor:
         assert executor.submit(abs, -1).result() == 1
-        with (
-            Client(cluster.address, secret="a guess at the secret", timeout_s=120) as plain,
-            pytest.raises(CertificateError, match="requires TLS"),
-        ):
+        with Client(cluster.address, secret="a guess at the secret", timeout_s=120) as plain, pytest.raises(CertificateError, match="requires TLS"):
             plain.jobs()
 
 
 @pytest.mark.slow
 def test_submitters_need_tls() -> None:
-    assert (
-        "--submitter needs --tls"
-        in CliRunner().invoke(mr, ["jobtracker", "--secret", "a secret of the tests", "--submitter", "ann"]).output
-    )
+    assert "--submitter needs --tls" in CliRunner().invoke(mr, ["jobtracker", "--secret", "a secret of the tests", "--submitter", "ann"]).output
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -58,18 +58,14 @@ class Machines:
     def serve(self, command, *ports):
         """Start a server with its main port, and perhaps a data port and a web port."""
         words = command.split()
-        for port, (listen, address) in zip(
-            ports, [("listen", "address"), ("data-listen", "data-address"), ("web", "web-address")], strict=False
-        ):
+        for port, (listen, address) in zip(ports, [("listen", "address"), ("data-listen", "data-address"), ("web", "web-address")], strict=False):
             words += [f"--{listen}=0.0.0.0:{port + forwarding.INSIDE}", f"--{address}=127.0.0.1:{port}"]
         process = subprocess.Popen(self._command(ports, "-m", "bloompy", *words), start_new_session=True, **self._options)
         self.servers[f"127.0.0.1:{ports[0]}"] = process
 
     def python(self, *words, check=True):
         assert all(process.poll() is None for process in self.servers.values())
-        return subprocess.run(
-            self._command([], *words), stdout=subprocess.PIPE, text=True, check=check, timeout=300, **self._options
-        ).stdout
+        return subprocess.run(self._command([], *words), stdout=subprocess.PIPE, text=True, check=check, timeout=300, **self._options).stdout
 
     def run(self, command, check=True):
         return self.python("-m", "bloompy", *command.split(), check=check)

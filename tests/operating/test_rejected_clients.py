@@ -46,9 +46,7 @@ def mistake(request, tmp_path_factory):
         (directory / "secret").chmod(0o600)
         option = ("--secret-file", directory / "secret")
         causes = ("different secrets", "another secret", "does not know the secret")
-        return SimpleNamespace(
-            server={"secret": "the secret of our side"}, client={"secret": "the secret of their side"}, option=option, causes=causes
-        )
+        return SimpleNamespace(server={"secret": "the secret of our side"}, client={"secret": "the secret of their side"}, option=option, causes=causes)
     certificates = Certificates(directory)
     ann = certificates.user("ann")
     return SimpleNamespace(

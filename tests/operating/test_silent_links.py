@@ -166,9 +166,7 @@ def test_a_tasktracker_waits_for_a_slow_reduce_task(tmp_path, monkeypatch):
 
         monkeypatch.setattr(shuffle_transfer, "IDLE_TIMEOUT_S", 0.3)
         secure.connection.settimeout(0.3)
-        answer_requests(
-            server, SimpleNamespace(recv=receive, receive_exactly=secure.receive_exactly, connection=secure.connection), *arguments
-        )
+        answer_requests(server, SimpleNamespace(recv=receive, receive_exactly=secure.receive_exactly, connection=secure.connection), *arguments)
 
     monkeypatch.setattr(ShuffleServer, "_answer_requests", answer_late_requests_too)
     data = bytes(6_000_000)

@@ -23,9 +23,7 @@ pytestmark = pytest.mark.anyio
 @pytest.fixture
 def patient(monkeypatch: pytest.MonkeyPatch) -> None:
     """Clients repeat nothing, however busy the machine is."""
-    monkeypatch.setattr(
-        client_session, "PATIENCE", evolve(client_session.PATIENCE, silent_s=3_600.0, slow_search_s=3_600.0, repeat_s=3_600.0)
-    )
+    monkeypatch.setattr(client_session, "PATIENCE", evolve(client_session.PATIENCE, silent_s=3_600.0, slow_search_s=3_600.0, repeat_s=3_600.0))
 
 
 # --- requests ----------------------------------------------------------------------------------------------------

@@ -180,11 +180,7 @@ def test_a_server_that_cannot_start_says_why_and_its_directory_belongs_to_nobody
 
 @pytest.mark.parametrize(
     ("where", "match"),
-    [
-        ("nowhere", "neither a directory nor an address"),
-        ("nohost.invalid:77", "nohost.invalid:77 cannot be reached"),
-        ("a:b", "is not an address"),
-    ],
+    [("nowhere", "neither a directory nor an address"), ("nohost.invalid:77", "nohost.invalid:77 cannot be reached"), ("a:b", "is not an address")],
 )
 def test_a_group_that_cannot_be_found_is_named(monkeypatch: pytest.MonkeyPatch, where: str, match: str) -> None:
     monkeypatch.setattr(socket, "getaddrinfo", Mock(side_effect=socket.gaierror("Name or service not known")))  # no name server is asked
@@ -219,9 +215,7 @@ def test_a_local_group_of_processes_from_its_start_to_its_end(tmp_path: Path) ->
         assert bloompy("--at", str(tmp_path), "get", "x").stdout == "1\n"
         with subprocess.Popen(
             [sys.executable, "-m", "bloompy", *gone.rpartition("it: bloompy ")[2].split()],
-            env=environment,
-            stdout=subprocess.PIPE,
-            text=True,
+            env=environment, stdout=subprocess.PIPE, text=True,
         ) as again:
             assert again.stdout is not None
             assert again.stdout.readline() == f"replica listening on {address}\n"

@@ -91,14 +91,9 @@ async def test_a_leader_killed_while_clients_write_costs_nothing_that_was_acknow
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "processes",
-    [
-        pytest.param(False, id="threads", marks=pytest.mark.campaign(size=2)),
-        pytest.param(True, id="processes", marks=pytest.mark.campaign(size=1)),
-    ],
+    [pytest.param(False, id="threads", marks=pytest.mark.campaign(size=2)), pytest.param(True, id="processes", marks=pytest.mark.campaign(size=1))],
 )
-async def test_five_replicas_of_which_two_at_a_time_are_down_and_whose_members_change(
-    seeds: Seeds, tmp_path: Path, processes: bool
-) -> None:
+async def test_five_replicas_of_which_two_at_a_time_are_down_and_whose_members_change(seeds: Seeds, tmp_path: Path, processes: bool) -> None:
     """Each seed is one round in the life of the same group, so only all seeds together repeat a failure."""
     with LocalCluster(5, tmp_path, processes=processes, **({} if processes else CALM)) as cluster:
         work = Work(cluster)
@@ -172,10 +167,7 @@ def test_all_killed_go_on_with_what_they_had_and_one_that_is_lost_is_replaced(tm
 @pytest.mark.slow
 def test_a_leader_whose_process_ended_is_replaced_though_no_silence_is_long_enough(tmp_path: Path) -> None:
     addresses = free_addresses(3)
-    nodes = {
-        address: replica_server(tmp_path / address[-5:], address, addresses, "a secret of the tests", election_s=3_600.0)
-        for address in addresses
-    }
+    nodes = {address: replica_server(tmp_path / address[-5:], address, addresses, "a secret of the tests", election_s=3_600.0) for address in addresses}
 
     def followed() -> set[str]:
         return {node.program.log.following[()].leader for node in nodes.values()}

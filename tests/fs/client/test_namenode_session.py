@@ -26,9 +26,7 @@ pytestmark = [pytest.mark.anyio, without_stalls]
 
 
 @asynccontextmanager
-async def asked(
-    *answers: Answer, timeout_s: float = 20.0, secret: bytes | None = SECRET, theirs: bytes | None = SECRET
-) -> AsyncIterator[Any]:
+async def asked(*answers: Answer, timeout_s: float = 20.0, secret: bytes | None = SECRET, theirs: bytes | None = SECRET) -> AsyncIterator[Any]:
     """A client, and a NameNode for each of these answers."""
     async with AsyncExitStack() as stack:
         fakes = [await stack.enter_async_context(FakeNameNode(answer, secret=theirs)) for answer in answers]

@@ -68,10 +68,7 @@ def test_hdfs_native_changes_names(namenode: Any, fs: Client) -> None:
     native.mkdirs("/a/b/c", 0o750, True)  # it may be there
     fs.create("/a/f", replication=2)
     assert [(one.path, one.isdir, one.permission) for one in native.list_status("/a", True)] == [
-        ("/a/b", True, 0o750),
-        ("/a/b/c", True, 0o750),
-        ("/a/f", False, 0o644),
-    ]
+        ("/a/b", True, 0o750), ("/a/b/c", True, 0o750), ("/a/f", False, 0o644)]
     native.rename("/a/b/c", "/a/d")
     native.set_permission("/a/d", 0o700)
     native.set_owner("/a/d", "ann", "staff")
@@ -291,9 +288,7 @@ def test_a_pipeline_that_fails_goes_on_under_another_number(hand: ByHand, fs: Cl
     assert writer.call("complete", last=renewed["block"] | {"length": 16}) == {"result": True}
     assert fs.read("/log") == b"before and after"
     # Nobody else has such a number for it.
-    assert hand.call(next(CALLS), "updateBlockForPipeline", block=renewed["block"], client="another")["exception"].endswith(
-        ".LeaseExpiredException"
-    )
+    assert hand.call(next(CALLS), "updateBlockForPipeline", block=renewed["block"], client="another")["exception"].endswith(".LeaseExpiredException")
 
 
 def test_hdfs_native_names_a_lost_datanode_among_those_that_are_left(hand: ByHand, fs: Client) -> None:
@@ -303,9 +298,7 @@ def test_hdfs_native_names_a_lost_datanode_among_those_that_are_left(hand: ByHan
     more = hand.call(next(CALLS), "getAdditionalDatanode", src="/f", block=block["block"], nodes=lost, excluded=lost, count=1, client="c")
     [other] = more["block"]["nodes"]
     assert other["address"]["node"] != lost[0]["address"]["node"]
-    refused = hand.call(
-        next(CALLS), "getAdditionalDatanode", src="/f", block=block["block"], nodes=lost, excluded=[other], count=1, client="c"
-    )
+    refused = hand.call(next(CALLS), "getAdditionalDatanode", src="/f", block=block["block"], nodes=lost, excluded=[other], count=1, client="c")
     assert refused["message"] == "No further DataNode is there for /f."
 
 
@@ -346,19 +339,14 @@ def test_spark_is_told_where_blocks_are(hand: ByHand, fs: Client) -> None:
 # --- what no client would send
 
 
-@pytest.mark.parametrize(
-    ("said", "why"),
-    [
-        (b"GET / HTTP/1.1\r\n\r\n", "version 9"),
-        (b"hrpc\x09\x00\xdf", "simple authentication"),
-        (GREETING + (FRAME_LIMIT_BYTES + 1).to_bytes(4, "big"), "a frame of"),
-        (GREETING + b"\0\0\0\x02\x05a", "within a field"),
-        (GREETING + b"\0\0\0\x0a\x08\x08\x02\x10\x00\x18\x02\x22\x00\x00", "a call of nobody|within"),
-    ],
-)
-def test_what_is_malformed_ends_its_connection_alone(
-    namenode: Any, hand: ByHand, caplog: pytest.LogCaptureFixture, said: bytes, why: str
-) -> None:
+@pytest.mark.parametrize(("said", "why"), [
+    (b"GET / HTTP/1.1\r\n\r\n", "version 9"),
+    (b"hrpc\x09\x00\xdf", "simple authentication"),
+    (GREETING + (FRAME_LIMIT_BYTES + 1).to_bytes(4, "big"), "a frame of"),
+    (GREETING + b"\0\0\0\x02\x05a", "within a field"),
+    (GREETING + b"\0\0\0\x0a\x08\x08\x02\x10\x00\x18\x02\x22\x00\x00", "a call of nobody|within"),
+])
+def test_what_is_malformed_ends_its_connection_alone(namenode: Any, hand: ByHand, caplog: pytest.LogCaptureFixture, said: bytes, why: str) -> None:
     with caplog.at_level(logging.WARNING), socket.create_connection(split_address(namenode.hdfs), 30) as other:
         other.sendall(said)
         assert other.recv(1) == b""
@@ -379,10 +367,7 @@ def odd(message: ProtobufCodec, draw: random.Random, known: list[int]) -> dict[s
     def value(read: Any) -> Any:
         return odd(read, draw, known) if isinstance(read, ProtobufCodec) else draw.choice(ODD.get(read) or draw.choice([NUMBERS, known]))
 
-    return {
-        name: [value(read) for _ in range(draw.randrange(3))] if is_many else value(read)
-        for name, read, is_many in message._readers.values()
-    }
+    return {name: [value(read) for _ in range(draw.randrange(3))] if is_many else value(read) for name, read, is_many in message._readers.values()}
 
 
 @pytest.mark.slow

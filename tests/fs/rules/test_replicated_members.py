@@ -65,10 +65,7 @@ def test_all_namenodes_are_replaced_under_a_client_and_datanodes_that_know_the_f
 @pytest.mark.slow
 def test_what_cannot_be_a_member_is_refused(tmp_path: Path) -> None:
     member, nobody = free_addresses(2)
-    with (
-        namenode_server(member, tmp_path / "names.db", "a secret of the tests", members=member),
-        Client(member, "a secret of the tests") as client,
-    ):
+    with namenode_server(member, tmp_path / "names.db", "a secret of the tests", members=member), Client(member, "a secret of the tests") as client:
         client.mkdir("/d")  # once it leads
         with pytest.raises(WrongMember, match=f"{nobody} is not a member"):
             client.remove_namenode(nobody)

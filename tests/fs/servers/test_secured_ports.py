@@ -59,9 +59,7 @@ class Answer(NamedTuple):
 def fetched(url: str, context: ssl.SSLContext | None = None, password: str = "", body: bytes | None = None, follow: bool = True) -> Answer:
     """As curl -L does it: the certificate goes to every server, the password only to the first."""
     parts = urlsplit(url)
-    connection = (
-        http.client.HTTPSConnection(parts.netloc, context=context) if parts.scheme == "https" else http.client.HTTPConnection(parts.netloc)
-    )
+    connection = http.client.HTTPSConnection(parts.netloc, context=context) if parts.scheme == "https" else http.client.HTTPConnection(parts.netloc)
     headers = {"Authorization": "Basic " + b64encode(f"me:{password}".encode()).decode()} if password else {}
     with closing(connection):
         connection.request("GET" if body is None else "PUT", f"{parts.path}?{parts.query}", body, headers)
@@ -119,9 +117,7 @@ def test_webhdfs_acts_for_the_user_of_a_certificate(servers: Servers) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("added", "why"), [("", "Permission denied"), ("&user.name=ann", "cannot act as 'ann'"), ("&doas=ann", "cannot act as 'ann'")]
-)
+@pytest.mark.parametrize(("added", "why"), [("", "Permission denied"), ("&user.name=ann", "cannot act as 'ann'"), ("&doas=ann", "cannot act as 'ann'")])
 def test_no_parameter_overrides_a_certificate(servers: Servers, added: str, why: str) -> None:
     for url in (servers.url, servers.datanode_url):
         answer = fetched(url + OPEN + added, servers.context("ben"))
@@ -145,9 +141,7 @@ def test_a_ticket_opens_one_file_and_the_secret_that_users_know_opens_nothing(se
             assert fetched(f"{url}{OPEN}&user.name=ann&delegation={own_ticket}", nobody, password).status == 401
     [chunk] = servers.fs.chunks("/ann/private")
     with datanode_client.Client(chunk.holders[0].address) as client:
-        assert (
-            client.read(datanode_client.block(chunk.number, token=BlockTickets(SECRET.encode()).to_read("ann", chunk.number)), 0, 5) == b""
-        )
+        assert client.read(datanode_client.block(chunk.number, token=BlockTickets(SECRET.encode()).to_read("ann", chunk.number)), 0, 5) == b""
 
 
 @pytest.mark.slow
@@ -170,9 +164,7 @@ def run(servers: Servers, user: str, *arguments: str) -> tuple[int, str]:
 
 @pytest.mark.slow
 def test_commands_act_for_the_user_of_a_certificate(servers: Servers) -> None:
-    assert (
-        run(servers, "ann", "cat", "/ann/private") == run(servers, "ann", "--user", "ann", "cat", "/ann/private") == (0, PRIVATE.decode())
-    )
+    assert run(servers, "ann", "cat", "/ann/private") == run(servers, "ann", "--user", "ann", "cat", "/ann/private") == (0, PRIVATE.decode())
     assert "Permission denied" in run(servers, "ben", "cat", "/ann/private")[1]
     assert "cannot act as 'ann'" in run(servers, "ben", "--user", "ann", "cat", "/ann/private")[1]
     assert "/user/ben" in run(servers, "ben", "cat", "relative")[1]
@@ -206,9 +198,7 @@ def test_fsspec_takes_a_certificate(servers: Servers, monkeypatch: pytest.Monkey
 def test_serve_passes_tls_and_both_secrets_to_its_servers(tmp_path: Path) -> None:
     certificates = Certificates(tmp_path)
     options = ["--datanodes", "1", "--tls", str(certificates.server()), "--secret", OLD, "--second-secret", NEW]
-    with subprocess.Popen(
-        [sys.executable, "-m", "bloompy", "fs", "serve", str(tmp_path / "files"), *options], stdout=subprocess.PIPE, text=True
-    ) as serving:
+    with subprocess.Popen([sys.executable, "-m", "bloompy", "fs", "serve", str(tmp_path / "files"), *options], stdout=subprocess.PIPE, text=True) as serving:
         try:
             assert serving.stdout is not None
             ours, web = (serving.stdout.readline().strip() for _ in range(2))
@@ -233,9 +223,7 @@ def test_tickets_need_one_secret_in_common(issuer: list[str], checker: list[str]
     assert checking is not None
     is_valid = bool({*issuer} & {*checker})
     assert BlockTickets(checking).may_read(BlockTickets(issuing).to_read("ann", 7), 7) == is_valid
-    assert (
-        WebHdfsTickets(checking).user(WebHdfsTickets(issuing).issued(User("ann"), "OPEN", "/a"), "OPEN", "/a") == User("ann")
-    ) == is_valid
+    assert (WebHdfsTickets(checking).user(WebHdfsTickets(issuing).issued(User("ann"), "OPEN", "/a"), "OPEN", "/a") == User("ann")) == is_valid
 
 
 @pytest.mark.slow

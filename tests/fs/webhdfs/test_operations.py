@@ -250,11 +250,7 @@ def test_with_a_secret_a_ticket_is_for_one_thing() -> None:
 
 
 def test_on_loopback_files_ask_for_the_password_that_there_is() -> None:
-    ports = [
-        http_server.WebHdfsServer(HttpSettings(HERE), None),
-        http_server.WebHdfsServer(HttpSettings(HERE), SECRET),
-        http_server.WebHdfsServer(HttpSettings(HERE, "of those who watch"), None),
-    ]
+    ports = [http_server.WebHdfsServer(HttpSettings(HERE), None), http_server.WebHdfsServer(HttpSettings(HERE), SECRET), http_server.WebHdfsServer(HttpSettings(HERE, "of those who watch"), None)]
     ports.append(http_server.WebHdfsServer(HttpSettings(HERE, None, False), SECRET))
     assert [one.admits(HttpRequest("GET", V1, is_own_account=True)) for one in ports] == [True, False, False, True]
     assert [one.admits(HttpRequest("GET", V1)) for one in ports] == [False, False, False, True]
@@ -355,9 +351,7 @@ def test_fsspec_and_pandas(fs: Served) -> None:
 @pytest.mark.slow
 def test_clients_find_whoever_leads(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(leader_check, "ELECTION_S", 60.0)
-    with served(
-        tmp_path, namenodes=3, election_s=2.0, pulse_s=0.2, hdfs=HdfsSettings(HERE)
-    ) as fs:  # on a busy machine another one would lead now and then
+    with served(tmp_path, namenodes=3, election_s=2.0, pulse_s=0.2, hdfs=HdfsSettings(HERE)) as fs:  # on a busy machine another one would lead now and then
         first = fs.leader()
         others = [web for web in fs.namenodes if web != first]
         told = asked(others[0], "GET", "/webhdfs/v1/?op=LISTSTATUS")

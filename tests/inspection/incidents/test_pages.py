@@ -166,9 +166,7 @@ def test_a_page_with_hidden_values_has_none(traded: tuple[Path, float], tmp_path
         ("{d} a.run --until 2001-01-01T10:00", "The recordings that you named go from"),
     ],
 )
-def test_wrong_commands_write_nothing(
-    traded: tuple[Path, float], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, words: str, said: str
-) -> None:
+def test_wrong_commands_write_nothing(traded: tuple[Path, float], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, words: str, said: str) -> None:
     monkeypatch.chdir(tmp_path)
     Path("there.run").touch()
     done = run(*words.format(d=traded[0]).split())

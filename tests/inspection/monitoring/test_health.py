@@ -56,7 +56,7 @@ def says(url: str, words: str, status: int = 503, password: str = "") -> str:
 
     try:
         until_sync(has_them)
-    except AssertionError, TimeoutError:
+    except (AssertionError, TimeoutError):
         pytest.fail(f"/health says {said}, not {status} with {words!r}")
     return said[0][1]
 
@@ -94,9 +94,7 @@ def test_a_replica_says_whom_it_cannot_reach_and_why_and_so_does_the_page(replic
     why = says(url, "does not know the secret")
     assert f"{third} (Connection refused)" in why
     with closing(cluster_site([own], SECRET)) as site:
-        until_sync(
-            lambda: any("does not know the secret" in one["why"] and not one["healthy"] for one in site.cluster.overview(0)["nodes"])
-        )
+        until_sync(lambda: any("does not know the secret" in one["why"] and not one["healthy"] for one in site.cluster.overview(0)["nodes"]))
 
 
 @pytest.mark.slow
@@ -260,9 +258,7 @@ def test_a_datanode_says_why_it_has_no_namenode(tmp_path: Path) -> None:
 
     async def look() -> None:
         async with namenode_server(stranger, None), server:
-            words = (
-                f"no NameNode: it cannot reach {nobody} (Connection refused); its data directory belongs to another cluster than {stranger}"
-            )
+            words = f"no NameNode: it cannot reach {nobody} (Connection refused); its data directory belongs to another cluster than {stranger}"
             await asyncio.to_thread(says, f"http://{server.web}/", words)
 
     asyncio.run(look())
@@ -308,9 +304,7 @@ class SlowStore(EmbeddedStore):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("where", "words"), [("disk", "its disk hangs"), ("rule", "a rule is very slow"), ("callback", "a callback that blocks")]
-)
+@pytest.mark.parametrize(("where", "words"), [("disk", "its disk hangs"), ("rule", "a rule is very slow"), ("callback", "a callback that blocks")])
 def test_a_node_that_hangs_says_where(where: str, words: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(http_endpoints, "PATIENCE_S", 0.5)
     GOES_ON.clear()

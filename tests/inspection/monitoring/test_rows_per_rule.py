@@ -77,11 +77,11 @@ class Roads(Bloom):
 
     @rule
     def answer(self):
-        self.tell < ~(("far", w.node) for w in self.walk)
+        self.tell <~ (("far", w.node) for w in self.walk)
 
     @rule
     def note(self):
-        self.seen < +((a.src,) for a in self.ask)
+        self.seen <+ ((a.src,) for a in self.ask)
 
     @invariant
     def no_loop(self):
@@ -92,9 +92,7 @@ def of_tick(program: Bloom) -> dict[str, int]:
     """What each rule finds in the next tick."""
     before = Counter({one.label: one.rows for one in counts(program)})
     program.tick()
-    return {
-        label.removeprefix("Roads."): rows for label, rows in (Counter({one.label: one.rows for one in counts(program)}) - before).items()
-    }
+    return {label.removeprefix("Roads."): rows for label, rows in (Counter({one.label: one.rows for one in counts(program)}) - before).items()}
 
 
 @pytest.mark.slow
@@ -246,9 +244,7 @@ def test_top_and_metrics_tell_the_same_of_a_node() -> None:
         assert [tuple(one.values()) for one in found] == counts(roads) != []
         assert top(*given, "--total", "--most", "1").stdout.split() == [*map(str, counts(roads)[0])]
         assert (top(*given).stdout, top(*given).exit_code) == ("", 0)  # nothing happens while it watches
-        assert [line.split()[-1] for line in top(*given, "--silent").stdout.splitlines()] == [
-            f"Roads.{one}" for one in ("start", "go", "answer", "note")
-        ]
+        assert [line.split()[-1] for line in top(*given, "--silent").stdout.splitlines()] == [f"Roads.{one}" for one in ("start", "go", "answer", "note")]
         served = numbers(asked(shown.url, "metrics")[1])
         assert all(served["bloompy_rule_rows_total", one.place] == one.rows for one in [*counts(roads), *counts(roads, silent=True)])
 

@@ -646,7 +646,7 @@ def test_a_large_program_counts_new_rows_after_a_click(page: Page, monkeypatch: 
 
         @rule
         def beating(self):
-            self.last < +-((self.step,) for _ in self.beat)
+            self.last <+- ((self.step,) for _ in self.beat)
 
     monkeypatch.setattr("bloompy.engine.incremental.evaluator.WARM", 0)
     monkeypatch.setattr("bloompy.runtime.observing.introspection.FEW_RULES", 0)
@@ -670,7 +670,7 @@ class Stock(Bloom):
 
     @rule
     def store(self) -> None:
-        self.stock < +-((p.key, p.amount) for p in self.put)
+        self.stock <+- ((p.key, p.amount) for p in self.put)
 
 
 @pytest.mark.slow

@@ -215,10 +215,7 @@ def test_a_call_without_a_tasktracker_says_why_it_waits(caplog: pytest.LogCaptur
 
 def test_a_peer_with_another_secret_is_turned_away(executor: Executor) -> None:
     work = executor.dispatcher._server.work  # type: ignore[attr-defined]
-    for secret, name, why in [
-        (b"another secret, as long", work.session, "does not know the secret"),
-        (SECRET, "other", "another executor listens"),
-    ]:
+    for secret, name, why in [(b"another secret, as long", work.session, "does not know the secret"), (SECRET, "other", "another executor listens")]:
         with pytest.raises(AuthenticationError, match=why):
             ExecutorConnection(socket.create_connection((work.host, work.port)), secret, name, serves=False)
     assert executor.submit(int).result() == 0

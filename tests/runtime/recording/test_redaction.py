@@ -67,12 +67,12 @@ class Login(Bloom):
 
     @rule
     def rules(self):
-        self.attempt < ~((g.server, self.me, g.user, g.typed) for g in self.go)
-        self.verdict < ~((a.client, a.user, a.typed == self.master or a.typed == self.account[a.user].password) for a in self.attempt)
+        self.attempt <~ ((g.server, self.me, g.user, g.typed) for g in self.go)
+        self.verdict <~ ((a.client, a.user, a.typed == self.master or a.typed == self.account[a.user].password) for a in self.attempt)
         self.heard <= ((v.user, v.ok) for v in self.verdict)
         self.tried <= ((a.typed, a.user) for a in self.attempt)
         self.old <= ((f.typed,) for f in self.forgotten)
-        self.recent < +((a.typed,) for a in self.attempt)
+        self.recent <+ ((a.typed,) for a in self.attempt)
         self.log.add <= ((("login", a.user, a.typed),) for a in self.attempt)
         self.unpacked <= ((user, typed) for e in self.log.added for _, user, typed in [e.command])
 
@@ -232,7 +232,7 @@ def test_check_warns_of_a_channel_that_is_not_marked() -> None:
 
         @rule
         def rules(self):
-            self.tell < ~(("other", a.password) for a in self.account)
+            self.tell <~ (("other", a.password) for a in self.account)
             self.n <= (agg.count() for a in self.account)
 
     (found,) = check(Teller).warnings

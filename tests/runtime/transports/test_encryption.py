@@ -219,13 +219,7 @@ FAILURES = (AuthenticationError, FetchFailed, ConnectionError)
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("ours", "theirs"),
-    [
-        (SECRET, SECRET),
-        ([OLD_SECRET, NEW_SECRET], NEW_SECRET),
-        (OLD_SECRET, [NEW_SECRET, OLD_SECRET]),
-        ([OLD_SECRET, NEW_SECRET], [NEW_SECRET, OLD_SECRET]),
-    ],
+    ("ours", "theirs"), [(SECRET, SECRET), ([OLD_SECRET, NEW_SECRET], NEW_SECRET), (OLD_SECRET, [NEW_SECRET, OLD_SECRET]), ([OLD_SECRET, NEW_SECRET], [NEW_SECRET, OLD_SECRET])]
 )
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_nothing_is_readable_even_during_a_rotation(protocol, ours, theirs, tmp_path):
@@ -363,11 +357,7 @@ def test_a_blocking_socket_never_takes_unencrypted_bytes_for_decrypted_ones(prot
     def append(direction, number, data):
         return data + with_length_prefix(ACCEPTED) if (direction, number) == ("back", 0) else data
 
-    with (
-        protocol(SECRET, tmp_path) as (address, get),
-        Relay(address, alter=append) as relay,
-        pytest.raises(AuthenticationError, match="TLS"),
-    ):
+    with protocol(SECRET, tmp_path) as (address, get), Relay(address, alter=append) as relay, pytest.raises(AuthenticationError, match="TLS"):
         get(relay.address, SECRET)
 
 

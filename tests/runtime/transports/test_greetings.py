@@ -73,8 +73,7 @@ async def test_a_secret_can_be_changed_one_node_at_a_time(ours, theirs):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("secret", "is_let_in"),
-    [(OLD_SECRET, True), (NEW_SECRET, True), (OTHER_SECRET, False), ([OTHER_SECRET, "a third secret, as long"], False), (None, False)],
+    ("secret", "is_let_in"), [(OLD_SECRET, True), (NEW_SECRET, True), (OTHER_SECRET, False), ([OTHER_SECRET, "a third secret, as long"], False), (None, False)]
 )
 async def test_a_node_with_two_secrets_lets_in_those_who_know_either(secret, is_let_in):
     async with Node(KeyValue(), LOCAL, secret=[OLD_SECRET, NEW_SECRET]) as server, Node(Protocol(), LOCAL, secret=secret) as client:

@@ -172,11 +172,7 @@ def test_a_call_between_accounts_fails_at_once(call, foreign_to, message):
 @needs_other_account
 @pytest.mark.parametrize("foreign_to", ["client", "server"])
 def test_accounts_that_share_a_secret_share_a_server(foreign_to):
-    with (
-        Node(KeyValue(), LOCAL, secret="a secret of the tests") as server,
-        Relay(server.address, foreign_to) as relay,
-        Node(Protocol(), secret="a secret of the tests") as client,
-    ):
+    with Node(KeyValue(), LOCAL, secret="a secret of the tests") as server, Relay(server.address, foreign_to) as relay, Node(Protocol(), secret="a secret of the tests") as client:
         client.call_sync("put", (relay.address, client.address, 1, "k", "v"), reply="stored", timeout_s=PATIENCE_S)
 
 

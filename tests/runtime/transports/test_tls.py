@@ -83,9 +83,7 @@ async def test_users_cannot_ask_a_node_for_its_tables(ours, server_tls, ann_tls)
             await until(lambda: server.counters.refused["forbidden"] == 1)
             assert ann.counters.frames_received == 0
         async with ProtocolPeer(observer_protocol.MESSAGES, TcpTransport(LOCAL, tls=ours.server("elsewhere"), is_client=True)) as operator:
-            row = await operator.call(
-                observer_protocol.ASK, (server.address, operator.address, 1, "tables", ()), reply=observer_protocol.ANSWER, timeout_s=60
-            )
+            row = await operator.call(observer_protocol.ASK, (server.address, operator.address, 1, "tables", ()), reply=observer_protocol.ANSWER, timeout_s=60)
             assert b"copy" in row.answer
 
 
@@ -152,10 +150,7 @@ async def test_tls_at_one_side_only_is_named(server_tls, ann_tls):
 
 
 async def test_a_secret_is_still_checked_if_both_are_given(server_tls, ann_tls):
-    async with (
-        server_of(server_tls, secret="a secret of the tests") as server,
-        Node(Protocol(), LOCAL, tls=ann_tls, secret="another secret, as long") as ann,
-    ):
+    async with server_of(server_tls, secret="a secret of the tests") as server, Node(Protocol(), LOCAL, tls=ann_tls, secret="another secret, as long") as ann:
         assert "does not know the secret" in await trouble_of(ann, server.address)
 
 

@@ -64,10 +64,7 @@ sockets = pytest.mark.parametrize("join", [joining("tcp"), joining("udp")], ids=
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("kind", "secret"),
-    [("udp", None), ("memory", None), ("tcp", None), ("tcp", "a secret of the tests"), ("tcp", b"a secret of the tests")],
-)
+@pytest.mark.parametrize(("kind", "secret"), [("udp", None), ("memory", None), ("tcp", None), ("tcp", "a secret of the tests"), ("tcp", b"a secret of the tests")])
 async def test_a_request_arrives_and_its_reply(kind: str, secret: Any) -> None:
     join = joining(kind)
     async with Node(KeyValue(), **join(secret=secret)) as server, Node(Protocol(), **join(secret=secret)) as client:
@@ -111,10 +108,7 @@ async def test_a_row_that_does_not_fit_is_set_aside_by_its_sender(join: Any) -> 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("ours", "theirs"),
-    [("a secret of the tests", "another secret, as long"), ("a secret of the tests", None), (None, "another secret, as long")],
-)
+@pytest.mark.parametrize(("ours", "theirs"), [("a secret of the tests", "another secret, as long"), ("a secret of the tests", None), (None, "another secret, as long")])
 async def test_nodes_of_different_secrets_do_not_talk(ours: str | None, theirs: str | None) -> None:
     join = joining("tcp")
     async with Node(KeyValue(), **join(secret=ours)) as server, Node(Protocol(), **join(secret=theirs)) as client:

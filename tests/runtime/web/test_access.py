@@ -91,9 +91,7 @@ def test_the_port_of_a_monitor(kind, listen, secret, password, opens_data, opens
 
     with ExitStack() as stack:
         node = stack.enter_context(Node(Bloom(), LOOPBACK, secret=SECRET))
-        ask = stack.enter_context(
-            client_of(stack.enter_context(Monitor(node, listen, secret=secret, password=password, health=health)), kind)
-        )
+        ask = stack.enter_context(client_of(stack.enter_context(Monitor(node, listen, secret=secret, password=password, health=health)), kind))
         assert admitted(ask, "/") == expected(opens_data, kind)
         assert admitted(ask, "/metrics") == opens_metrics
         assert (ask("/health").status, ask("/health").json["healthy"]) == (503, False)
@@ -130,12 +128,7 @@ def test_the_port_of_webhdfs(kind, authentication, listen, secret, password, ope
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("listen", "secret", "locked", "opens"),
-    [
-        (LOOPBACK, None, False, OWNER),
-        (LOOPBACK, None, True, {"key"}),
-        (LOOPBACK, SECRET, True, {"key", "secret"}),
-        (NETWORK, SECRET, False, {"key"}),
-    ],
+    [(LOOPBACK, None, False, OWNER), (LOOPBACK, None, True, {"key"}), (LOOPBACK, SECRET, True, {"key", "secret"}), (NETWORK, SECRET, False, {"key"})],
 )
 def test_the_page_of_bloompy_ui(kind, listen, secret, locked, opens):
     with PageServer(PageSite("the lamps", "live", True, {}), listen, secret, locked=locked) as server, client_of(server, kind) as ask:
@@ -163,20 +156,13 @@ def test_hdfs_must_be_opened_explicitly_where_accounts_are_unknown(monkeypatch):
 
 @pytest.mark.parametrize("secret", [SECRET, ["the new secret of the tests", SECRET]])
 def test_the_secret_is_no_password_for_a_network(secret):
-    for port in (
-        lambda: Monitor(Node(Bloom()), NETWORK, secret=secret, password=SECRET),
-        lambda: WebHdfsServer(HttpSettings(NETWORK, SECRET), secret),
-    ):
+    for port in (lambda: Monitor(Node(Bloom()), NETWORK, secret=secret, password=SECRET), lambda: WebHdfsServer(HttpSettings(NETWORK, SECRET), secret)):
         with pytest.raises(UsageError, match="is the cluster's secret"):
             port()
 
 
 def test_a_port_without_any_credentials_stays_on_loopback():
     site = PageSite("the lamps", "live", True, {})
-    for server in (
-        Monitor(Node(Bloom()), NETWORK),
-        PageServer(site, NETWORK, locked=True),
-        BackgroundServer(Files(HttpSettings(NETWORK), None)),
-    ):
+    for server in (Monitor(Node(Bloom()), NETWORK), PageServer(site, NETWORK, locked=True), BackgroundServer(Files(HttpSettings(NETWORK), None))):
         with pytest.raises(AuthenticationError, match="can be reached from other machines"), server:
             pass

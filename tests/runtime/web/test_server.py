@@ -139,12 +139,7 @@ def test_who_says_too_much_or_nothing_has_to_go(address: str) -> None:
 def test_a_secret_is_the_password() -> None:
     with BackgroundServer(WebServer(echo, secret="a secret of the tests")) as server:
         address = server.url.removeprefix("http://").strip("/")
-        for given, status in (
-            ("", 401),
-            (b64encode(b"me:wrong").decode(), 401),
-            ("!", 401),
-            (b64encode(b"me:a secret of the tests").decode(), 200),
-        ):
+        for given, status in (("", 401), (b64encode(b"me:wrong").decode(), 401), ("!", 401), (b64encode(b"me:a secret of the tests").decode(), 200)):
             assert told(address, request("GET /", f"Authorization: Basic {given}")).startswith(f"HTTP/1.1 {status}".encode())
 
 
