@@ -1,7 +1,8 @@
-"""Generators of unique ids. No id is ever given out twice in the cluster, even after a crash."""
+"""Generators of unique ids. No id is ever given out twice in the cluster, even after a crash or a restore."""
 
 from bloompy import Bloom, agg, interface, param, row, rule, scratch, table
 from bloompy.errors import ParameterError
+from bloompy.std.clock_floor import not_below_clock
 
 
 class UniqueIds(Bloom):
@@ -15,7 +16,8 @@ class UniqueIds(Bloom):
     Limits:
 
     - Every tick that gives ids writes to disk.
-    - If a node loses its disk, it gives the same ids again. Start it under a new address.
+    - The numbers have gaps, because they keep up with the clock. After a restore or the loss of its disk, a node therefore repeats no id,
+      unless its clock has been set back, too.
     - The ids of one node always grow, but those of different nodes are not in one order.
 
     Here the node loses power after every request, and its clock is set back. `Snowflakes` survives that, too:
@@ -41,22 +43,22 @@ class UniqueIds(Bloom):
         assert [flake >> 12 & 1023 for flake in flakes] == [5, 5, 5]
     """
 
-    ask = interface.input("request")                  # a request for an id
+    ask = interface.input("request")  # a request for an id
     given = interface.output("request -> id: tuple")  # the id for a request of this tick
 
     counter = table("-> next: int", durable=True, default=1)  # the next unused number
-    place = scratch("request -> n")                           # a request's position among the requests of this tick, from 0
-    granted = scratch("request -> number")                    # the number that a request gets
-    last = scratch("-> number")                               # the greatest number that is given out in this tick
+    place = scratch("request -> n")  # a request's position among the requests of this tick, from 0
+    granted = scratch("request -> number")  # the number that a request gets
+    last = scratch("-> number")  # the greatest number that is given out in this tick
 
     @rule
     def ids(self) -> None:
         # The requests of a tick get consecutive numbers. The same tick commits the advanced counter, so no number is used twice.
         self.place <= (row(a, n=agg.rank(a.request)) for a in self.ask)
-        self.granted <= (row(p, number=self.counter.next + p.n) for p in self.place)
+        self.granted <= (row(p, number=not_below_clock(self.counter.next, self.now) + p.n) for p in self.place)
         self.given <= (row(g, id=(self.me, g.number)) for g in self.granted)
         self.last <= (agg.max(g.number) for g in self.granted)
-        self.counter <+- (x.number + 1 for x in self.last)
+        self.counter < +-(x.number + 1 for x in self.last)
 
 
 SEQUENCE_BITS = 12
@@ -95,18 +97,18 @@ class Snowflakes(Bloom):
     picks a greater one. (Twitter's Snowflake of 2010 rejects requests while its clock is behind, and can repeat ids if it restarts during
     that time.)
 
-    `UniqueIds` has an example, and its limits apply. If a node loses its disk, start it as another worker.
+    `UniqueIds` has an example, and its limits apply.
     """
 
     worker = param(0)
     epoch_s = param(1_577_836_800)
 
-    ask = interface.input("request")                # a request for an id
+    ask = interface.input("request")  # a request for an id
     given = interface.output("request -> id: int")  # the id for a request of this tick
 
     stamp = table("-> last: int", durable=True, default=0)  # the last stamp that was used; `snowflake` explains stamps
-    place = scratch("request -> n")                         # a request's position among the requests of this tick, from 0
-    granted = scratch("request -> stamp")                   # the stamp that a request gets
+    place = scratch("request -> n")  # a request's position among the requests of this tick, from 0
+    granted = scratch("request -> stamp")  # the stamp that a request gets
 
     def first_after(self, last: int, now: float) -> int:
         """Return the next stamp to use: the first stamp of the millisecond `now`, or `last + 1` if that is greater."""
@@ -119,4 +121,4 @@ class Snowflakes(Bloom):
         self.place <= (row(a, n=agg.rank(a.request)) for a in self.ask)
         self.granted <= (row(p, stamp=self.first_after(self.stamp.last, self.now) + p.n) for p in self.place)
         self.given <= (row(g, id=snowflake(g.stamp, self.worker)) for g in self.granted)
-        self.stamp <+- (agg.max(g.stamp) for g in self.granted)
+        self.stamp < +-(agg.max(g.stamp) for g in self.granted)

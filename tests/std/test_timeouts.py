@@ -118,9 +118,9 @@ def test_commit(model, coordinator, participant):
 
 
 class Showcase(std.Mirror):
-    mine = table("item")                 # what this node shows to "b"
+    mine = table("item")  # what this node shows to "b"
     silent = expired(std.Mirror.source)  # the senders whose heartbeats have stopped in this tick
-    forgotten = table("sender")          # all such senders so far
+    forgotten = table("sender")  # all such senders so far
 
     @rule
     def showing(self):
@@ -155,7 +155,7 @@ KNOWS_B = {
 def test_protocols_on_links(model, protocol):
     class Wired(protocol):
         silent = expired(protocol.heard)  # the hellos that expire in this tick
-        lost = table("node")              # the neighbours whose last hello has expired
+        lost = table("node")  # the neighbours whose last hello has expired
 
         @rule
         def note(self):
@@ -166,11 +166,13 @@ def test_protocols_on_links(model, protocol):
             self.wire <= ((name, 1) for name in "ab" if name != self.me)
 
         if protocol is std.Gather:
+
             @bootstrap
             def measure(self):
                 self.load <= (1.0, 1, 1)
 
         if protocol is std.Inference:
+
             @bootstrap
             def look(self):
                 self.factor <= (self.me, "window", ("rain",), (1, 3))
@@ -179,14 +181,16 @@ def test_protocols_on_links(model, protocol):
     for name in "ab":
         model.add(Wired, name, ttl_s=2.0, pace_s=0)
     model.input("b", "wire", ("a", 1), operation="delete", when=lambda node: bool(node.link))
-    model.leads_to("a notices a cut", lambda view: not view["b"].wire, lambda view: bool(view["b"].wire) or not knows_b(view["a"]), within_s=2)
+    model.leads_to(
+        "a notices a cut", lambda view: not view["b"].wire, lambda view: bool(view["b"].wire) or not knows_b(view["a"]), within_s=2
+    )
     model.sometimes("a counts b in", lambda view: knows_b(view["a"]))
     model.sometimes("the last hello expires", lambda view: "b" in view["a"].lost)
 
 
 class Ring(std.Chord):
     silent = expired(std.Chord.contact)  # the contacts that expire in this tick
-    missed = table("what")               # the kinds of timeouts that have ended
+    missed = table("what")  # the kinds of timeouts that have ended
 
     @rule
     def note(self):
@@ -214,4 +218,4 @@ def test_no_protocol_with_a_timeout_is_left_out():
     exported = [getattr(std, name) for name in std.__all__]
     programs = {cls: cls.program_ir for cls in exported if isinstance(cls, type) and issubclass(cls, Bloom)}
     timed = {cls for cls, program in programs.items() if reads(program, "now") or any(c.ttl_s is not None for c in program.collections)}
-    assert timed - {std.Snowflakes} == tested  # Snowflakes puts the time into ids, and never waits.
+    assert timed - {std.Snowflakes, std.UniqueIds} == tested  # These put the time into ids, and never wait.

@@ -9,6 +9,7 @@ from __future__ import annotations
 import ast
 import dataclasses
 import enum
+import re
 import typing
 from collections.abc import Iterator
 from contextlib import suppress
@@ -73,6 +74,10 @@ def has_other_address(own: tuple[int, ...], other: tuple[int, ...]) -> bool:
     return bool(own and other) and own[2] != other[2]
 
 
+_CLOCK_FLOOR = re.compile(r"not_below_clock\((.*?), self\.now\)")
+"""The checksum leaves out this call in `LeaseServer` and `UniqueIds`, so that the logs of input which they once wrote still open."""
+
+
 @cached_per_class
 def rules_checksum(program: type[Bloom]) -> int:
     """Return the checksum of a class's collections and rules. The names of the class and its methods, and their order, do not count."""
@@ -87,7 +92,9 @@ def _lines(program: type[Bloom]) -> Iterator[str]:
             columns = [(column.name, column.key, _type_text(column.type)) for column in collection.schema.columns]
             settings = [getattr(setting, "name", setting) for setting in (collection.period, collection.ttl_s)]
             yield f"{collection.kind} {collection.name} {columns} {settings}"
-    yield from (f"{rule.kind} {rule.module} {syntax_text(rule_text(rule, written))}" for rule in written.rules)
+    for rule in written.rules:
+        text = _CLOCK_FLOOR.sub(r"\1", rule_text(rule, written))
+        yield f"{rule.kind} {rule.module} {syntax_text(text)}"
     if (shape := shape_of(program)) is not None:
         yield from (*shape.by, *shape.everywhere)
 

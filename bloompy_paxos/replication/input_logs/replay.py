@@ -20,6 +20,7 @@ from bloompy.errors import GroupMismatch, WireError
 from bloompy.runtime.groups.membership import Membership
 from bloompy.runtime.groups.program_version import ProgramVersion
 from bloompy.runtime.ticks.mailbox import Mailbox
+from bloompy.std.clock_floor import counting_by_one
 from bloompy_paxos.replication.input_logs.formats import InputProgress, LoggedInput, LoggedPart, Open, Seal, decode_logged, pending_in
 from bloompy_paxos.replication.leading.inputs import DELETE_KEY, MESSAGE
 from bloompy_paxos.replication.leading.ticks import InputTicks
@@ -219,7 +220,8 @@ class InputReplay(InputTicks):
 
     def _run_tick(self, batch: TickBatch) -> Tick:
         self.machine.look_ahead(False)  # The release that wrote the log did not look ahead, and may have acknowledged this input.
-        return self.machine.run(batch, self._check_storable)
+        with counting_by_one():
+            return self.machine.run(batch, self._check_storable)
 
     def _check_storable(self, change: DurableChanges) -> None:
         for name, rows in change.upserted.items():
