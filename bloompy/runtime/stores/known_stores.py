@@ -1,4 +1,4 @@
-"""What a single node knows about its own store and those of its peers. `transports/lost_stores.py` explains what it is for.
+"""What a single node knows about its own store and those of its peers. `runtime/lost_stores.py` explains what it is for.
 
 The facts are rows of a table that no rule sees. They are kept inside the store, so that they follow it when it is moved or restored.
 """

@@ -13,7 +13,7 @@ A frame is a block of bytes that one node sends to another as a unit. Where to b
 - `client_transport.py` is TCP for a client without a port.
 - `transfer_watch.py` tells a client that a slow link still carries its request or the reply.
 - `credentials.py` has the secrets that a handshake checks, and `greeting.py` what peers tell each other in it.
-  `lost_stores.py` and `global_params.py` compare the greetings of nodes outside groups.
+  `global_params.py` compares the greetings of nodes outside groups.
 - `own_account.py` keeps other accounts away from a port without a secret, or else `user_secret.py` does.
 - `tls.py` has the settings of TLS, and `encryption/` applies them. `certificate_subjects.py` reads whom a certificate belongs to.
 - `listening.py` decides on which interfaces a port listens, with `loopback_names.py`. `side_ports.py` plans the further ports of a server.

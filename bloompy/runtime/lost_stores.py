@@ -15,16 +15,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import TYPE_CHECKING
 
 from bloompy.errors import UsageError
 from bloompy.program import Bloom
 from bloompy.program.class_cache import modules_of
+from bloompy.runtime.stores.known_stores import KnownStores
 from bloompy.runtime.transports.connections.tcp_shared_state import TcpTransportBase
 from bloompy.runtime.transports.greeting import Greeting
-
-if TYPE_CHECKING:
-    from bloompy.runtime.stores.known_stores import KnownStores
 
 
 def remembers_peers(program: Bloom) -> bool:
