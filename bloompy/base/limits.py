@@ -85,8 +85,8 @@ class Limits:
             Peers that are servers may exceed the limit by a tenth. The node rejects clients beyond the limit.
             It also rejects clients if the process has too few file descriptors. If too many connections have not authenticated yet, the
             node closes the oldest of them. The default is `BLOOMPY_MAX_CONNECTIONS`, or else 1,000.
-        mailbox_rows: the maximum number of messages that wait for a tick. Beyond that, the node reads nothing until it has processed half
-            of them.
+        mailbox_rows, mailbox_bytes: the maximum number of messages that wait for a tick, and their size in the frames that brought them.
+            Beyond either limit, the node reads nothing until it has processed half of them.
         tick_rows: the maximum number of messages in one tick.
         sync_ticks: how many ticks can share one fsync. With 1, each tick has its own fsync.
         delay_s: how many seconds a change of a table with `durable="delayed"` may take to reach the disk.
@@ -125,3 +125,4 @@ class Limits:
     recorded_bytes: int = field(factory=_recorded_bytes, validator=_check_recorded_bytes)
     recorded_share: float = field(factory=_recorded_share, validator=validators.gt(0.0))
     recorded_s: float = field(factory=_recorded_s, validator=validators.ge(1.0))
+    mailbox_bytes: int = _at_least_one(32 * 1024 * 1024)

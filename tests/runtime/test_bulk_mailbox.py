@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bloompy.program.bloom import machine_of
-from bloompy.runtime.ticks.mailbox import BULK_TICK_ROWS, MAX_DEFERRED_ROWS, BulkMailbox, mailbox_for
+from bloompy.runtime.ticks.mailbox import BULK_TICK_ROWS, MAX_DEFERRED_BYTES, MAX_DEFERRED_ROWS, BulkMailbox, mailbox_for
 from bloompy_fs import NameNode
 
 ROWS = [(number,) for number in range(2_500)]
@@ -18,6 +18,13 @@ def test_other_messages_go_first_and_reports_follow_in_pieces() -> None:
     pieces = [{"report": ROWS[start : start + BULK_TICK_ROWS]} for start in range(0, len(ROWS), BULK_TICK_ROWS)]
     assert ticks == [{"request": [(0,)]}, *pieces]
     assert (mailbox.size, mailbox.deferred, mailbox.taken) == (0, 0, 2_501)
+
+
+def test_a_flood_of_large_rows_is_bounded_and_does_not_fill_the_mailbox() -> None:
+    mailbox = BulkMailbox(frozenset({"report"}))
+    for _ in range(10):
+        mailbox.put("report", ROWS, MAX_DEFERRED_BYTES // 2)
+    assert (mailbox.size, mailbox.size_bytes) == (2 * len(ROWS), 0)
 
 
 def test_a_flood_is_bounded_and_does_not_starve() -> None:

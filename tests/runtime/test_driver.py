@@ -64,6 +64,16 @@ def test_a_tick_takes_no_more_messages_than_it_may() -> None:
     assert rig.wires.pauses == ["pause", "resume"]
 
 
+def test_a_few_large_messages_fill_the_mailbox() -> None:
+    rig = Rig(KeyValue(), Limits(mailbox_bytes=10_000))
+    for number in range(3):
+        assert rig.wires.pauses == []
+        rig.receive("put", *[("me", "c", 2 * number + half, f"k{number}{half}", "x" * 2_000) for half in (0, 1)])
+    assert rig.wires.pauses == ["pause"]
+    rig.run()
+    assert (rig.wires.pauses, rig.driver.mailbox.size_bytes, len(rig.program.data)) == (["pause", "resume"], 0, 6)
+
+
 class Echo(Bloom):
     start = interface.input("to, n")
     ping = channel("@to, n")

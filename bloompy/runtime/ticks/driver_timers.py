@@ -105,7 +105,7 @@ class Backoff(_DriverTimer):
     """The pause after the store has found the disk full. It ends with a call of `on_due`.
 
     Attributes:
-        is_active: whether the pause is in progress. The driver runs no tick meanwhile.
+        is_active: whether the pause is in progress. The driver doesn't repeat the failed attempt meanwhile.
     """
 
     def __init__(self, driver: _Stoppable, clock: Clock, on_due: Callable[[], None]) -> None:

@@ -18,8 +18,8 @@ A program can ask for two exceptions:
 
 A full disk puts the node into one of two states:
 
-- Backing off: the disk is full, and the store has rejected a tick, which was rolled back. No tick runs for a moment (`Backoff`).
-  Then the node continues with other ticks, while `StoreMaintenance` keeps the rejected input.
+- Backing off: the disk is full, and the store has rejected a tick, which was rolled back. The node tries its input again after a moment
+  (`Backoff`). A tick with nothing but messages needs no backoff, because `StoreMaintenance` keeps those aside until there is room.
 - Stalled: the store noticed the full disk only during the fsync, when the ticks could no longer be rolled back (`stall_error`).
   The node neither ticks nor sends, and reads of its tables fail. It retries the fsync after each backoff, until the fsync succeeds.
 """
@@ -32,6 +32,7 @@ from typing import Protocol
 
 from bloompy.base.limits import Limits
 from bloompy.engine.machine import Machine
+from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.engine.rows.tick_types import DurableChanges, Expiry, PlainRow, TickBatch
 from bloompy.errors import StoreError
 from bloompy.runtime.counters import Counters
@@ -40,7 +41,6 @@ from bloompy.runtime.recording.recorder import Recorder
 from bloompy.runtime.ticks.batch_bisection import Bisection, InputUnit, split_into_units
 from bloompy.runtime.ticks.driver_timers import Backoff, DelayedSync
 from bloompy.runtime.ticks.erasure_and_full_disk import StoreMaintenance
-from bloompy.runtime.ticks.mailbox import Mailbox
 from bloompy.runtime.ticks.tick_results import TickResults
 
 MAX_DELAYED_ROWS = 2_000
@@ -51,7 +51,6 @@ class _Writer(Protocol):
     """What `Durability` needs of a `Driver`, which describes each part."""
 
     machine: Machine
-    mailbox: Mailbox
     results: TickResults
     counters: Counters
     recorder: Recorder | None
@@ -59,6 +58,7 @@ class _Writer(Protocol):
     times_ticks: bool
 
     def wake(self) -> None: ...
+    def requeue(self, messages: list[tuple[str, PlainRow]]) -> None: ...
     def run_guarded(self, work: Callable[[], None]) -> None: ...
 
 
@@ -73,7 +73,7 @@ class Durability:
         maintenance: erases deleted rows, and keeps the input of rejected ticks. None if the store does not support that.
         backoff: the pause after a failed write.
         stall_error: why the fsync failed, while the node is stalled.
-        unstored_error: why the table changes that a caller staged could not be stored yet.
+        unstored_error: why the rows that a caller has staged could not be stored yet.
     """
 
     def __init__(self, driver: _Writer, store: Store | None, clock: Clock, limits: Limits) -> None:
@@ -172,7 +172,7 @@ class Durability:
 
     def maintain(self, store: TendedStore) -> None:
         """Run the maintenance steps of a store from now on, and survive its shortages."""
-        self.maintenance = StoreMaintenance(store, self._machine, self._clock, self._limits, self._maintain_store, self._requeue)
+        self.maintenance = StoreMaintenance(store, self._machine, self._clock, self._limits, self._maintain_store, self._driver.requeue)
 
     def admits(self, frame: bytes) -> bool:
         """Count a frame that arrives while the disk is full, and return whether to keep it.
@@ -197,26 +197,31 @@ class Durability:
             self.maintenance.step()
 
     def postpone(self, batch: TickBatch, error: StoreFull, part_of: Bisection | None) -> None:
-        """Back off after the store has rejected a tick for lack of space.
+        """Keep the input of a tick that the store has rejected for lack of space, and back off if that input would come next again.
 
-        The tick's input is kept for a retry: by the search `part_of`, if it is a part of a failed batch. Raise if the store cannot recover.
+        The search `part_of` keeps the input if it is a part of a failed batch. Raise if the store cannot recover.
         """
         if self.maintenance is None:
             raise error
-        # For a part of a failed batch, `batch.now` is the time of the original batch. So we cannot tell how long this attempt took.
-        self.backoff.begin(0.0 if part_of is not None else self._clock.now() - batch.now)
+        kinds = {self._machine.program.by_name[name].kind for name in (*batch.events, *batch.changes)}
+        if part_of is not None:
+            self.backoff.begin(0.0)  # `batch.now` is the time of the original batch, so we cannot tell how long this attempt took.
+        elif kinds != {"channel"}:
+            self.backoff.begin(self._clock.now() - batch.now)
         self.maintenance.synced()
         if part_of is not None:
             part_of.put_back(batch)
         else:
             self.maintenance.put_off(batch)
-        self.unstored_error = error if any(_is_staged(unit) for unit in split_into_units(batch)) else None
+        self.unstored_error = error if any(map(self._is_staged, split_into_units(batch))) else None
 
-    def _requeue(self, messages: list[tuple[str, PlainRow]]) -> None:
-        """Put postponed messages back into the mailbox, and ask for a turn. These messages were waiting for space in the store."""
-        for channel, row in messages:
-            self._driver.mailbox.put(channel, [row])
-        self._driver.wake()
+    def _is_staged(self, unit: InputUnit) -> bool:
+        """Return whether a caller has staged this unit of a rejected tick, and expects it to be stored."""
+        if unit.change is not None:
+            return not isinstance(unit.change, Expiry)
+        # If inputs share a tick, we cannot tell whether this one needs the disk at all.
+        declared = self._machine.program.by_name[unit.collection]
+        return isinstance(self._machine, OneInputMachine) and declared.kind == "input" and not declared.of
 
     def _begin_stall(self, error: StoreFull, maintenance: StoreMaintenance, attempt_s: float) -> None:
         """Stall after an fsync that found the disk full: make reads fail, and back off. The fsync took `attempt_s` seconds."""
@@ -241,8 +246,3 @@ class Durability:
         if self.stall_error is None:
             self._results.release()
             self._maintain_store()
-
-
-def _is_staged(unit: InputUnit) -> bool:
-    """Return whether the unit is a table change that a caller has staged, rather than a message or an expiry."""
-    return unit.change is not None and not isinstance(unit.change, Expiry)

@@ -3,7 +3,7 @@
 A shortage is a period in which the store has no free disk space. The store then rejects ticks, which are rolled back.
 The messages of a rejected tick wait here until the shortage ends. Later messages may overtake the waiting ones, because a later message
 might delete rows, which frees space. All other input must keep its order, so it is staged again at once, and retried after the driver's
-backoff.
+backoff. If each input has a tick of its own, messages and timers overtake it meanwhile.
 """
 
 from __future__ import annotations

@@ -37,6 +37,12 @@ class InputBarriers:
         for _, callback in due:
             callback()
 
+    def move_to_end(self) -> None:
+        """Let all functions wait behind the input that the node has by now. A full disk has changed the order of that input."""
+        if self.waiting:
+            end = self._end_of_input()
+            self.waiting = [(end, callback) for _, callback in self.waiting]
+
     def _end_of_input(self) -> int:
         """Return the value that `taken_input` has when ticks have read all input that this node has by now."""
         if self._one_input is None:

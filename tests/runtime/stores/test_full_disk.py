@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from bloompy import Bloom, channel, interface, row, rule, table
+from bloompy import Bloom, channel, interface, periodic, row, rule, table
 from bloompy.commands.serving.identity_files import MetadataFileFormat
 from bloompy.errors import StoreError
 from bloompy.runtime.stores import EmbeddedStore, StoreFull, error_translation
@@ -138,6 +138,68 @@ def test_inputs_that_get_a_tick_each_keep_their_order(store: EmbeddedStore) -> N
     assert sorted((entry.no, entry.what[0]) for entry in rig.program.entry) == [(0, "x"), (1, "y"), (10, "z")]
 
 
+class Cupboard(Shelf):
+    """Also takes rows from callers, and has two timers: one writes while `is_noting`, and one deletes the doomed rows."""
+
+    add = interface.input("key -> value")
+    is_noting = table("flag")
+    doomed = table("key")
+    note = periodic(1.0)
+    sweep = periodic(1.5)
+
+    @rule
+    def tend(self) -> None:
+        self.data <+- self.add
+        self.data <+- ((("note", n.no), bytes(2_000_000)) for n in self.note for _ in self.is_noting)
+        self.data <- (d.key for _ in self.sweep for d in self.doomed)
+
+
+LARGE = bytes(2_000_000)
+WRITES = {
+    "insert": lambda rig: rig.program.add.insert(("large", LARGE)),
+    "upsert": lambda rig: rig.program.data.upsert(("large", LARGE)),
+    "timer": lambda rig: rig.program.is_noting.insert((True,)),
+    "messages": lambda rig: rig.driver.take_in([("put", [("me", "large", LARGE)] * 20)], "peer"),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("write", WRITES)
+def test_a_waiting_write_delays_no_message_and_no_timer(store: EmbeddedStore, write: str) -> None:
+    rig = started(store, Cupboard())
+    rig.receive("put", ("me", "second", 2))
+    assert acknowledged(rig, for_s=0.6) == {"second"}
+    rig.program.doomed.insert(("second",))
+    rig.run()
+    with failing(logs, "allocate", errno.ENOSPC):
+        WRITES[write](rig)
+        rig.run(for_s=0.5 if write == "timer" else 0)
+        assert store.shortage == FULL
+        for channel_name in ("get", "remove"):
+            rig.receive("put", *[("me", number, 1) for number in range(30)])
+            rig.receive(channel_name, ("me", "first"))
+            assert acknowledged(rig, for_s=0) == {"first"}
+        assert set(after_a_crash(store)) == {"second"}
+        rig.run(for_s=5)
+        assert after_a_crash(store) == {}
+        assert rig.driver.machine.waiting_count <= 2  # The firings of a timer don't pile up.
+    assert acknowledged(rig, for_s=3) >= set(range(30))
+    assert LARGE in after_a_crash(store).values()
+
+
+@pytest.mark.parametrize("message_between", [False, True])
+def test_a_callers_delete_joins_the_changes_that_wait(store: EmbeddedStore, message_between: bool) -> None:
+    rig = started(store, Cupboard())
+    with failing(logs, "allocate", errno.ENOSPC):
+        rig.program.data.upsert(("large", LARGE))
+        rig.run()
+        rig.program.data.delete("large", "first")
+        if message_between:
+            rig.receive("get", ("me", "absent"))
+        assert acknowledged(rig) == set()
+        assert after_a_crash(store) == {}
+
+
 def test_a_bad_message_is_still_found_and_the_good_one_beside_it_waits(store: EmbeddedStore) -> None:
     rig = started(store)
     with failing(logs, "allocate", errno.ENOSPC):
@@ -147,11 +209,15 @@ def test_a_bad_message_is_still_found_and_the_good_one_beside_it_waits(store: Em
     assert [kind for _, _, kind in rig.letters()] == ["WireError"]
 
 
-def test_a_stop_reports_staged_changes_that_found_no_room(store: EmbeddedStore) -> None:
-    rig = started(store)
+@pytest.mark.parametrize("write", ["insert", "upsert"])
+def test_a_stop_reports_staged_changes_that_found_no_room(store: EmbeddedStore, write: str) -> None:
+    rig = started(store, Cupboard())
     with failing(logs, "allocate", errno.ENOSPC):
-        rig.program.data.upsert(("large", bytes(2_000_000)))
+        WRITES[write](rig)
         assert acknowledged(rig) == set()
+        rig.receive("get", ("me", "first"))
+        assert acknowledged(rig, for_s=0) == {"first"}
+        rig.receive("put", ("me", "small", 1))
         rig.driver.stop()
     assert [type(one) for one in rig.failures] == [StoreFull]
 
