@@ -94,9 +94,9 @@ def _secret(context: click.Context, name: str) -> bytes | None:
         warn_if_others_read(path)
         return read_secret(path)
     if text := values.get(name):
-        from bloompy.runtime.transports.credentials import credentials_of
+        from bloompy.runtime.transports.credentials import encoded_secret
 
-        return credentials_of(text).secret
+        return encoded_secret(text)
     return None
 
 

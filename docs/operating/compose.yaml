@@ -1,12 +1,11 @@
 # A whole cluster on one machine: three NameNodes that work as one, three DataNodes, a JobTracker and a TaskTracker.
 #
 #   cd docs/operating
-#   (umask 077 && printf 'BLOOMPY_SECRET=%s\nWEB_PASSWORD=%s\n' \
-#       "$(openssl rand -hex 32)" "$(openssl rand -hex 16)" > .env)
+#   (umask 077 && echo "BLOOMPY_SECRET=$(openssl rand -hex 32)" > .env)
 #   docker compose up --build --wait
 #   docker compose exec jobtracker bloompy fs health
 #
-# Open http://127.0.0.1:7070 to watch it. The password is WEB_PASSWORD in .env, with any user name.
+# To watch it, open the address from `docker compose logs page`, with 127.0.0.1 as its host.
 
 name: bloompy
 
@@ -20,60 +19,58 @@ x-server: &server
     BLOOMPY_SECRET: ${BLOOMPY_SECRET:?put BLOOMPY_SECRET=… into .env}
     BLOOMPY_NAMENODE: namenode1:8001,namenode2:8001,namenode3:8001
     BLOOMPY_JOBTRACKER: jobtracker:9001
-    BLOOMPY_WEB_SECRET_FILE: /run/secrets/web-password
-  secrets:
-    - {source: web-password, uid: "999", mode: 0400}  # 999 is the user in the Dockerfile.
-
-# HTTP sends a password in clear text, so the pages have another one than the cluster's secret.
-secrets:
-  web-password: {environment: WEB_PASSWORD}
 
 services:
   namenode1:
     <<: *server
     hostname: namenode1
     command: >-
-      fs namenode --listen namenode1:8001 --members namenode1:8001,namenode2:8001,namenode3:8001 --store names.db --web 0.0.0.0:7070
-    ports: ["127.0.0.1:7070:7070"]
+      fs namenode --listen namenode1:8001 --members namenode1:8001,namenode2:8001,namenode3:8001 --store names.db --web 127.0.0.1:7070
     volumes: [namenode1:/data]
   namenode2:
     <<: *server
     hostname: namenode2
     command: >-
-      fs namenode --listen namenode2:8001 --members namenode1:8001,namenode2:8001,namenode3:8001 --store names.db --web 0.0.0.0:7070
+      fs namenode --listen namenode2:8001 --members namenode1:8001,namenode2:8001,namenode3:8001 --store names.db --web 127.0.0.1:7070
     volumes: [namenode2:/data]
   namenode3:
     <<: *server
     hostname: namenode3
     command: >-
-      fs namenode --listen namenode3:8001 --members namenode1:8001,namenode2:8001,namenode3:8001 --store names.db --web 0.0.0.0:7070
+      fs namenode --listen namenode3:8001 --members namenode1:8001,namenode2:8001,namenode3:8001 --store names.db --web 127.0.0.1:7070
     volumes: [namenode3:/data]
 
   datanode1:
     <<: *server
     hostname: datanode1
-    command: fs datanode --listen datanode1:8002 --data-dir chunks --web 0.0.0.0:7070
+    command: fs datanode --listen datanode1:8002 --data-dir chunks --web 127.0.0.1:7070
     volumes: [datanode1:/data]
   datanode2:
     <<: *server
     hostname: datanode2
-    command: fs datanode --listen datanode2:8002 --data-dir chunks --web 0.0.0.0:7070
+    command: fs datanode --listen datanode2:8002 --data-dir chunks --web 127.0.0.1:7070
     volumes: [datanode2:/data]
   datanode3:
     <<: *server
     hostname: datanode3
-    command: fs datanode --listen datanode3:8002 --data-dir chunks --web 0.0.0.0:7070
+    command: fs datanode --listen datanode3:8002 --data-dir chunks --web 127.0.0.1:7070
     volumes: [datanode3:/data]
 
   jobtracker:
     <<: *server
     hostname: jobtracker
-    command: mr jobtracker --listen jobtracker:9001 --store jobs.db --web 0.0.0.0:7070
+    command: mr jobtracker --listen jobtracker:9001 --store jobs.db --web 127.0.0.1:7070
     volumes: [jobtracker:/data]
   tasktracker:
     <<: *server
     hostname: tasktracker
-    command: mr tasktracker --listen tasktracker:9002 --web 0.0.0.0:7070
+    command: mr tasktracker --listen tasktracker:9002 --web 127.0.0.1:7070
+
+  page:
+    <<: *server
+    command: ui --connect namenode1:8001 --connect jobtracker:9001 --listen 0.0.0.0:7070 --no-browser
+    ports: ["127.0.0.1:7070:7070"]  # HTTP isn't encrypted, so only this machine may reach the page.
+    healthcheck: {disable: true}
 
 volumes:
   namenode1:

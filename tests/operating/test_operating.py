@@ -17,6 +17,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from bloompy.commands.serving.launchers import wait_for
 from bloompy_fs.blocking import Client
+from tests.fs.http import asked
 from tests.operating.servers import FILES, SECRET, Servers, composed, service_manager, unit
 
 PAGE = FILES.with_suffix(".md")
@@ -55,34 +56,33 @@ def all_servers(servers: Servers) -> Servers:
 def _start(found: Servers, *names: str, members: str = MEMBERS) -> None:
     for name, (command, environment) in composed(names).items():
         given = {variable: value.replace(MEMBERS, members) for variable, value in environment.items()}
-        given["BLOOMPY_WEB_SECRET_FILE"] = str(_mounted_password(found.directory, name, given["BLOOMPY_WEB_SECRET_FILE"]))
         found.start(name, [word.replace(MEMBERS, members) for word in command], **given | {"BLOOMPY_SECRET": SECRET})
     for server in found.running.values():
         server.until(healthy=True)
 
 
-def _mounted_password(directory: Path, service: str, path: str) -> Path:
-    """Return a file in place of the one that Docker mounts at `path`, after checking that it would."""
-    compose = yaml.safe_load((FILES / "compose.yaml").read_text())
-    [secret] = compose["services"][service]["secrets"]
-    assert path == f"/run/secrets/{secret['source']}"
-    assert f"useradd --system --uid {secret['uid']} " in (FILES / "Dockerfile").read_text()
-    file = directory / f"{service}.password"
-    assert compose["secrets"][secret["source"]] == {"environment": "WEB_PASSWORD"}
-    file.write_text("a password of the tests")
-    file.chmod(secret["mode"])
-    return file
+@pytest.mark.slow
+def test_the_page_of_docker_opens_with_the_address_in_its_log(servers: Servers) -> None:
+    command, _ = composed(["page"])["page"]
+    others = Servers(servers.directory, dict(servers.places))
+    page = others.start("page", command, BLOOMPY_SECRET=SECRET)
+    try:
+        wait_for(lambda: "#key=" in page.log.read_text(), "the address of the page")
+        [key] = re.findall(r"#key=(\S+)", page.log.read_text())
+        assert [asked(page.web, "GET", "/api/about", Authorization=f"Bearer {given}").status for given in (key, "")] == [200, 401]
+    finally:
+        others.stop()
 
 
 @pytest.mark.skipif(shutil.which("openssl") is None, reason="the manual's commands need the program openssl")
-def test_docker_gets_a_secret_and_another_password_in_a_private_file(tmp_path: Path) -> None:
+def test_docker_gets_a_secret_in_a_private_file(tmp_path: Path) -> None:
     [command] = re.findall(r"^cd docs/operating\n(.*?)\ndocker ", PAGE.read_text(), re.DOTALL | re.MULTILINE)
     assert textwrap.indent(command, "#   ") in (FILES / "compose.yaml").read_text()
     subprocess.run(["bash", "-ec", f"umask 022\n{command}"], cwd=tmp_path, check=True)
     assert (tmp_path / ".env").stat().st_mode & 0o777 == 0o600
     variables = dict(line.split("=") for line in (tmp_path / ".env").read_text().splitlines())
-    assert list(variables) == ["BLOOMPY_SECRET", "WEB_PASSWORD"]
-    assert len({value for value in variables.values() if len(value) >= 32}) == 2
+    assert list(variables) == ["BLOOMPY_SECRET"]
+    assert len(variables["BLOOMPY_SECRET"]) == 64
 
 
 def _start_by_unit(found: Servers) -> None:

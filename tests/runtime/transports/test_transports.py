@@ -128,7 +128,7 @@ async def test_an_address_that_others_reach_needs_a_secret_and_a_name() -> None:
             await start_and_stop(KeyValue(), **join(listen))
         assert "secret" in str(caught.value.hint)
     with pytest.raises(TransportError, match="peers do not know where to send") as unnamed:
-        await start_and_stop(KeyValue(), **join("0.0.0.0:0", "a"))
+        await start_and_stop(KeyValue(), **join("0.0.0.0:0", "a secret of the tests"))
     assert "me=" in str(unnamed.value.hint)
 
 

@@ -17,6 +17,8 @@ from bloompy.inspection.ui import show
 from bloompy.inspection.ui.authentication import PageServer
 from bloompy.inspection.ui.request_routing import PageSite
 from bloompy.runtime.transports import own_account
+from bloompy.runtime.transports.credentials import credentials_of
+from bloompy.runtime.web.access_control import port_credentials
 from bloompy.runtime.web.background_server import BackgroundServer
 from bloompy.runtime.web.messages import text
 from bloompy.sim import Simulation
@@ -24,6 +26,7 @@ from bloompy_fs.testing import HdfsSettings
 from bloompy_fs.webhdfs.http_server import HttpSettings, WebHdfsServer
 from tests.fs.http import asked
 from tests.relay import Relay, needs_other_account
+from tests.runtime.certificates.issuing import Certificates
 
 SECRET, PASSWORD = "the secret of the cluster", "the password of the page"
 LOOPBACK = "127.0.0.1:0"
@@ -71,8 +74,6 @@ SERVER_PORTS = [
     (LOOPBACK, SECRET, PASSWORD, {"password"}, ALL),
     (LOOPBACK, None, PASSWORD, {"password"}, ALL),
     (NETWORK, SECRET, None, set(), set()),
-    (NETWORK, SECRET, PASSWORD, {"password"}, {"password"}),
-    (NETWORK, None, PASSWORD, {"password"}, {"password"}),
 ]
 each_server_port = pytest.mark.parametrize(("listen", "secret", "password", "opens_data", "opens_metrics"), SERVER_PORTS)
 
@@ -154,11 +155,23 @@ def test_hdfs_must_be_opened_explicitly_where_accounts_are_unknown(monkeypatch):
     HdfsSettings(LOOPBACK, authentication=False)
 
 
-@pytest.mark.parametrize("secret", [SECRET, ["the new secret of the tests", SECRET]])
-def test_the_secret_is_no_password_for_a_network(secret):
-    for port in (lambda: Monitor(Node(Bloom()), NETWORK, secret=secret, password=SECRET), lambda: WebHdfsServer(HttpSettings(NETWORK, SECRET), secret)):
-        with pytest.raises(UsageError, match="is the cluster's secret"):
-            port()
+@pytest.mark.parametrize("secret", [None, SECRET, ["the new secret of the tests", SECRET]])
+@pytest.mark.parametrize(
+    ("listen", "password", "error"),
+    [(NETWORK, SECRET, "(?s)in clear text.*--tls"), (NETWORK, PASSWORD, "(?s)in clear text.*--tls"), (LOOPBACK, "x" * 15, "(?s)password .* 16 bytes.*openssl")],
+)
+def test_a_password_that_others_could_learn_is_refused(secret, listen, password, error):
+    with pytest.raises(UsageError, match=error):
+        Monitor(Node(Bloom()), listen, secret=secret, password=password)
+    for authentication in (True, False):
+        with pytest.raises(UsageError, match=error):
+            WebHdfsServer(HttpSettings(listen, password, authentication), secret)
+
+
+def test_a_password_may_cross_a_network_with_tls(tmp_path):
+    credentials = port_credentials(credentials_of(SECRET, Certificates(tmp_path).server()), PASSWORD, NETWORK)
+    assert credentials.secrets == (PASSWORD.encode(),)
+    assert credentials.tls is not None
 
 
 def test_a_port_without_any_credentials_stays_on_loopback():
