@@ -7,7 +7,8 @@ Where to begin:
 - `node.py`: `Node`, the public class that connects a driver to a transport, a store and an event loop.
   Its base class in `node_lifecycle.py` starts and stops it, from any thread or task.
   `node_store.py` opens and closes its store, and `node_observers.py` its recorder, monitor and explainer.
-  `missing_store.py` keeps a node without a store from acknowledging durable rows.
+  `missing_store.py` keeps a node without a store from acknowledging durable rows, and `lost_stores.py` refuses a peer that has lost one.
+  `exit_handler.py` stops the nodes that a script has left running.
 - `clients/`: clients, which exchange messages with nodes but run no rules.
 - `calls/`: sends rows to nodes and groups, and finds the reply to each call.
 - `not_running.py`: what callers get from a node, client or cluster that has not started, or has ended.

@@ -142,17 +142,17 @@ def read_stopped(program: type[Bloom], path: Path, unsealed: bool = False, param
     codecs = {name: state.codecs[table.number] for name, table in state.progress.catalog.tables.items() if not is_internal(name)}
     copied = frozenset(codec.name for name, codec in codecs.items() if not state.progress.catalog.tables[name].partitioned_by)
     tables |= {name: rows[name] for name in undeclared if name in rows}
-    for name, table, foreign_rows in _foreign_tables(state):
-        if is_migrations_table(name) and table.written == str(MIGRATED_SCHEMA):
+    for name, foreign, foreign_rows in _foreign_tables(state):
+        if is_migrations_table(name) and foreign.written == str(MIGRATED_SCHEMA):
             schema: Schema | None = MIGRATED_SCHEMA
             copied |= {name}
         elif _is_users(name):
-            schema = schema_without_declaration(table.layout.schema, table.layout.columns)
-            undeclared[name] = UndeclaredTable(schema, table.partitioned_by)
+            schema = schema_without_declaration(foreign.layout.schema, foreign.layout.columns)
+            undeclared[name] = UndeclaredTable(schema, foreign.partitioned_by)
         else:
             continue
         if schema is not None:
-            decoded = OwnTable(table, name, schema).decode(change_of_stored(table.number, foreign_rows))
+            decoded = OwnTable(foreign, name, schema).decode(change_of_stored(foreign.number, foreign_rows))
             tables[name] = [row for row in decoded.values() if row is not None]
     return StoppedStore(identity, tables, copied, ticks.step, ticks.now, founded, state.progress.last_term, undeclared)
 

@@ -108,7 +108,7 @@ REAL_WORLD = {"time", "random", "os", "socket", "threading", "asyncio", "secrets
 REAL_WORLD |= {"signal", "selectors"}
 ALLOWED = {
     "runtime/node.py", "runtime/node_lifecycle.py", "runtime/asyncio_clock.py", "runtime/stdin_reader.py", "runtime/clients/blocking_client.py", "runtime/clients/peer.py",  # production's side
-    "runtime/node_store.py", "runtime/node_observers.py",  # the same
+    "runtime/node_store.py", "runtime/node_observers.py", "runtime/exit_handler.py",  # the same
     "runtime/calls/reply_matching.py", "runtime/clients/session.py", "runtime/clients/route_query.py", "runtime/clients/blocking_wrappers.py",  # clients
     "runtime/observing/introspection.py", "runtime/observing/replay_provenance.py",  # and whoever watches that
     "runtime/observing/server_info.py", "runtime/observing/usage_history.py", "runtime/observing/self_monitor.py", "runtime/observing/incident_triggers.py",  # what only a live node measures of itself
@@ -120,7 +120,7 @@ ALLOWED = {
     "runtime/stores/page_gap_erasure.py", "runtime/stores/atomic_files.py", "runtime/stores/disk_space.py", "runtime/stores/location_warnings.py",
     "runtime/transports/credentials.py", "runtime/transports/descriptor_budget.py", "runtime/transports/encryption/tls_session.py", "runtime/transports/blocking/secure_socket.py", "runtime/transports/greeting_probe.py",
     "runtime/transports/client_transport.py", "runtime/transports/connections/return_paths.py", "runtime/transports/encryption/tls_files.py", "runtime/transports/encryption/tls_renewal.py",  # real sockets and certificates
-    "runtime/transports/connections/link_watch.py", "runtime/transports/connections/transfer_progress.py", "runtime/transports/lost_stores.py",  # the same
+    "runtime/transports/connections/link_watch.py", "runtime/transports/connections/transfer_progress.py",  # the same
     "runtime/transports/connections/dialing.py", "runtime/transports/listening.py", "runtime/transports/loopback_names.py",  # real host names
     "runtime/transports/own_account.py", "runtime/transports/user_secret.py", "runtime/transports/encryption/secret_tls.py",  # real accounts and networks
     "runtime/transports/peer_reports.py",  # runs on the event loop that it is given
