@@ -29,6 +29,7 @@ def cases(certificate):
         "certificates": ({"tls": certificate}, {"tls": certificate}),
         "a secret and certificates": ({"secret": SECRET, "tls": certificate}, {"secret": SECRET, "tls": certificate}),
         "the account's secret": (WITH_PSK, WITH_PSK),
+        "the account's secret only there, as in a sandbox": (WITH_PSK, {}),
         "the account's secret, and no pre-shared keys there": (WITHOUT_PSK, WITH_PSK),
         "the account's secret, and no pre-shared keys here": (WITH_PSK, WITHOUT_PSK),
     }

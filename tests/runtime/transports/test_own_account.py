@@ -79,6 +79,20 @@ def test_each_end_finds_the_owner_of_the_other(listen, dial):
 
 
 @on_linux
+@pytest.mark.parametrize("host", ["127.0.0.1", "::1"])
+@pytest.mark.parametrize("bound", ["client", "server", "client server"])
+def test_an_end_that_is_bound_to_the_loopback_device_has_an_owner(host, bound):
+    with connected(host, host) as (probe, _), socket.socket(probe.family) as client, socket.socket(probe.family) as listener:
+        for name in bound.split():
+            {"client": client, "server": listener}[name].setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"lo")
+        listener.bind((host, 0))
+        listener.listen()
+        client.connect(listener.getsockname())
+        with listener.accept()[0] as server:
+            assert owner_of_peer(client) == owner_of_peer(server) == os.geteuid()
+
+
+@on_linux
 @pytest.mark.parametrize("has_unread_bytes", [False, True], ids=["closed", "reset"])
 @pytest.mark.parametrize("leaving", [0, 1], ids=["client", "server"])
 def test_a_closed_socket_is_not_taken_for_roots(leaving, has_unread_bytes):
@@ -201,6 +215,25 @@ def test_the_file_keeps_another_account_out(monkeypatch):
         monkeypatch.setattr(authentication_handshake, "user_secret", lambda: next(secrets))
         with pytest.raises(OtherAccount, match="belongs to another account, or has a secret"):
             call_node(server.address)
+
+
+@on_linux
+@pytest.mark.usefixtures("home")
+@pytest.mark.parametrize("sandboxed", ["caller", "listener"])
+@pytest.mark.parametrize("is_same_account", [True, False])
+def test_the_file_decides_if_only_one_end_can_ask_the_kernel(monkeypatch, sandboxed, is_same_account):
+    monkeypatch.setattr(own_account, "KNOWS_OWNERS", sandboxed != "caller")
+    caller = authentication_handshake.ClientHandshake(None, "")
+    monkeypatch.setattr(own_account, "KNOWS_OWNERS", sandboxed != "listener")
+    listener = authentication_handshake.ServerHandshake(None, "")
+    welcome, _ = listener.welcome(caller.hello)
+    if is_same_account:
+        listener.accept(caller.answer(welcome)[0])
+        assert caller.secret == listener.secret == user_secret()
+    else:
+        user_secret_path().unlink()
+        with pytest.raises(AuthenticationError, match="has a secret"):
+            caller.answer(welcome)
 
 
 @pytest.mark.usefixtures("no_lookup")
