@@ -25,7 +25,7 @@ from bloompy.engine.rows.tick_types import Environment
 from bloompy.language.ir import nodes
 from bloompy.language.ir.ast_templates import filled
 from bloompy.language.ir.rewrite import STAGE
-from bloompy_mr.flows.formats.type_conversion import without_none
+from bloompy_mr.flows.formats.type_conversion import is_untyped
 
 _TO_NUMBER = (int, float, complex, Decimal, Fraction)
 _FOR_TEXTS = (len, repr, format, isinstance, print)
@@ -72,13 +72,9 @@ class Computation(NamedTuple):
 
 def computations_with_texts(program: nodes.Program, data_sets: Iterable[str], environment: Environment) -> Iterator[Computation]:
     """Yield the computations with columns of these data sets that have no type."""
-    sources = [(name, i) for name in data_sets for i, column in enumerate(program.schemas[name].columns) if _is_untyped(column.type)]
-    for reader in _read_rules(program, environment, sources) if sources else ():
+    sources = [(name, i) for name in data_sets for i, column in enumerate(program.schemas[name].columns) if is_untyped(column.type)]
+    for reader in _read_rules(program, environment, sources):
         yield from reader.computations()
-
-
-def _is_untyped(declared: Any) -> bool:
-    return without_none(declared)[0] in (Any, object)
 
 
 def _read_rules(program: nodes.Program, environment: Environment, sources: Iterable[Source]) -> list[_RuleReader]:
@@ -92,7 +88,7 @@ def _read_rules(program: nodes.Program, environment: Environment, sources: Itera
             if reader.rule.head in program.schemas and reader.rule.operator != "<-":
                 for position, (column, texts) in enumerate(zip(program.schemas[reader.rule.head].columns, head, strict=False)):
                     # A declared `str` says that the user means texts. The type of a tuple may not say what its items are.
-                    kept = texts if _is_untyped(column.type) else _nested(texts)
+                    kept = texts if is_untyped(column.type) else _nested(texts)
                     columns[reader.rule.head, position] = columns.get((reader.rule.head, position), _NO_TEXTS) | kept
         if columns == before:
             return readers

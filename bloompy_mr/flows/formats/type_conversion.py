@@ -303,6 +303,11 @@ def freeze(value: Any) -> Any:
 # -- inspecting types
 
 
+def is_untyped(annotation: Any) -> bool:
+    """Return whether a column's declaration says nothing about its values."""
+    return without_none(annotation)[0] in (Any, object)
+
+
 def without_none(annotation: Any) -> tuple[Any, bool]:
     """Return a type without its `| None`, and whether it allowed None. For `int | None`, the result is `(int, True)`."""
     if typing.get_origin(annotation) is not typing.Union:
