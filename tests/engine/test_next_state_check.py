@@ -92,6 +92,19 @@ def test_a_rule_that_waits_for_one_of_several_inputs_is_not_tried(condition: str
     assert guarded_rules(program.program_ir) is None
 
 
+@pytest.mark.parametrize("order", ["", ", reverse=True"])
+@pytest.mark.parametrize("view", ["", "self.view <= ((d.k, 6 // d.v) for d in self.data)"])
+def test_the_sort_behind_a_page_does_not_run_ahead(order: str, view: str) -> None:
+    page = f"self.later <= ((k, 0) for x in self.drop for k in sorted((d.k for d in self.data if d.v == x.k){order})[:3])"
+    machine = machine_of(written(f"{BASE}{page}\n{view}")())
+    machine.look_ahead()
+    machine.stage("data", "insert", tuple((k, 1) for k in range(5)))
+    run(machine, 2, drop=(1,))
+    check = machine.evaluator._state.next_state_check  # type: ignore[attr-defined]
+    collections = [] if check is None else check._guarded.program.collections
+    assert {collection.name for collection in collections} == ({"data", "view"} if view else set())
+
+
 def test_a_deletion_fails(start: Any) -> None:
     machine = start("assert all(c.k in self.data for c in self.copy)")
     run(machine, data=("a", 1), copy=("a", 1))

@@ -31,14 +31,16 @@ def with_ordered_scans(lowered: LoweredProgram, layouts: Layouts) -> LoweredProg
         return lowered
     read_before = {name for component in lowered.components for name in component.inputs}
     still_read: set[str] = set()
+    unfilled: set[str] = set()
     components: list[Component] = []
     # Readers come after their inputs. So going backwards, we know all readers of a temporary when we reach it.
     for component in reversed(lowered.components):
         if all(name in hidden and name in read_before and name not in still_read for name in component.relations):
+            unfilled.update(component.relations)
             continue
         components.append(evolve(component, derivations=tuple(_paged(rule, sorts, lowered.relations) for rule in component.derivations)))
         still_read.update(components[-1].inputs)
-    return evolve(lowered, components=tuple(reversed(components)))
+    return evolve(lowered, components=tuple(reversed(components)), unfilled=frozenset(unfilled))
 
 
 def pages_in(query: Select) -> Iterator[Page]:

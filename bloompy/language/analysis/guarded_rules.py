@@ -46,16 +46,20 @@ class GuardedRules:
     feeding_rules: tuple[Rule, ...]
 
 
-_GUARDED: dict[int, GuardedRules | None] = {}
-"""The results of `guarded_rules`, by the id of the program. An entry is removed when its program is garbage collected."""
+_GUARDED: dict[tuple[int, frozenset[str]], GuardedRules | None] = {}
+"""The results of `guarded_rules`, by its arguments, with an id for the program. An entry is removed when that is garbage collected."""
 
 
-def guarded_rules(program: Program) -> GuardedRules | None:
-    """Return the part of a program that a node runs ahead, or None if no rule of a user can make an idle tick fail."""
-    if id(program) not in _GUARDED:
-        _GUARDED[id(program)] = _IdleTick(program).guarded_rules() if any(map(is_written_by_user, program.rules)) else None
-        weakref.finalize(program, _GUARDED.pop, id(program), None)
-    return _GUARDED[id(program)]
+def guarded_rules(program: Program, unfilled: frozenset[str] = frozenset()) -> GuardedRules | None:
+    """Return the part of a program that a node runs ahead, or None if no rule of a user can make an idle tick fail.
+
+    `unfilled` has the hidden temporaries that the evaluator never fills, such as the sort behind a page. Their rules can't fail a tick.
+    """
+    key = id(program), unfilled
+    if key not in _GUARDED:
+        _GUARDED[key] = _IdleTick(program).guarded_rules(unfilled) if any(map(is_written_by_user, program.rules)) else None
+        weakref.finalize(program, _GUARDED.pop, key, None)
+    return _GUARDED[key]
 
 
 class _IdleTick:
@@ -96,11 +100,11 @@ class _IdleTick:
         foreseen = [rule for rule in self._active if self._is_foreseen(rule, with_certain_rows)]
         self._foreseen = [rule for rule in foreseen if _is_servers(rule) or not is_waiting(rule.query.body, nonempty)]
 
-    def guarded_rules(self) -> GuardedRules | None:
+    def guarded_rules(self, unfilled: Set[str]) -> GuardedRules | None:
         """Return the guards with the rules that they depend on, or None if there is no guard."""
         # A server's invariants stop it on purpose, and its pending changes and messages need all of its rules.
         runnable = [rule for rule in self._foreseen if _is_immediate(rule) or not _is_servers(rule)]
-        guards = self._guards(runnable)
+        guards = [rule for rule in self._guards(runnable) if rule.head not in unfilled]
         if not guards:
             return None
         rules, names = self._with_sources(guards, runnable)
