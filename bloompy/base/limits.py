@@ -86,11 +86,14 @@ class Limits:
             It also rejects clients if the process has too few file descriptors. If too many connections have not authenticated yet, the
             node closes the oldest of them. The default is `BLOOMPY_MAX_CONNECTIONS`, or else 1,000.
         mailbox_rows, mailbox_bytes: the maximum number of messages that wait for a tick, and their size in the frames that brought them.
-            Beyond either limit, the node reads nothing until it has processed half of them.
+            Beyond either limit, the node reads nothing until it has processed half of them. `mailbox_bytes` also limits the large
+            frames that are still arriving, once for those of clients and once for those of servers.
         tick_rows: the maximum number of messages in one tick.
         sync_ticks: how many ticks can share one fsync. With 1, each tick has its own fsync.
         delay_s: how many seconds a change of a table with `durable="delayed"` may take to reach the disk.
-        outgoing_bytes: the maximum number of bytes queued for one peer. Beyond that, the node drops frames for this peer.
+        outgoing_bytes: the maximum number of bytes queued for one peer. Beyond that, the node drops frames for this peer. All peers
+            together get twice as much. If that is used up, the node disconnects peers that have stopped reading or have far more than their
+            share, and otherwise drops the new frame.
         handshake_s: how many seconds a new connection has to authenticate. After one has missed that, the next ones get up to 60 s.
         reach_s: how many seconds the node tries to reach a peer before it drops the messages to it.
         linger_s: how many seconds the node may delay deferred changes (`<+`, `<-`, `<+-`), so that they can share a tick with incoming

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import copy
+import random
 import ssl
 import threading
 from concurrent.futures import Future
 from contextlib import closing, contextmanager, suppress
 from functools import partial
+from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -92,6 +94,27 @@ def test_a_session_is_tls_1_3_with_either_secret(secret):
     assert server.decrypt(client.encrypt(MARK)) == MARK
     if hasattr(client.session, "group"):
         assert client.session.group().lower() == "x25519"
+
+
+def test_large_data_passes_through_openssl_in_pieces():
+    client, server = ours("client"), ours("server")
+    shake_hands(client, server)
+    sizes = []
+
+    def watched(owner, buffer):
+        """Return a stand-in for `owner` that notes the size of the buffer before each read."""
+
+        def read(*arguments):
+            sizes.append(buffer.pending)
+            return owner.read(*arguments)
+
+        return SimpleNamespace(read=read)
+
+    client._to_send = watched(client._to_send, client._to_send)
+    server.session = watched(server.session, server._received)
+    data = random.Random(0).randbytes(300_001)
+    assert server.decrypt(client.encrypt(data)) == data
+    assert max(sizes) < 40_000
 
 
 def test_nothing_piles_up_after_the_peer_has_closed_the_session():

@@ -79,6 +79,7 @@ class SecureSocket:
 
     def start_tls(self, encryption: TlsSession) -> None:
         """Run the handshake of a new session, and pass all further bytes through it."""
+        encryption.piece_bytes = _TLS_PIECE_BYTES
         self._encryption = encryption
         self._decrypt(encryption, b"")  # A TLS client sends its first message here.
         while not encryption.is_ready:

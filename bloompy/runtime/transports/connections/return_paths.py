@@ -22,6 +22,7 @@ import msgspec
 from bloompy.base.limits import Limits
 from bloompy.errors import WireError
 from bloompy.runtime.transports.connections.authentication_handshake import LINE_BYTES
+from bloompy.runtime.transports.connections.send_budget import SendBudget
 
 NUMBER_BYTES = 8
 MAX_HOPS = 8
@@ -75,20 +76,23 @@ class ReturnPaths:
     Args:
         limits: frames wait for `reach_s`. Together they may take `outgoing_bytes`, for at most `connections` clients.
         drop: gets the address, the number of dropped frames, and the reason.
+        budget: counts all waiting frames as one queue.
 
     Attributes:
         clients: the newest connection of each client, by its return address.
         servers: the connections of peers that may have passed on a request, as an ordered set.
+        queued_bytes: the size of the frames that wait.
     """
 
-    def __init__(self, limits: Limits, drop: Callable[[str, int, str], None]) -> None:
+    def __init__(self, limits: Limits, drop: Callable[[str, int, str], None], budget: SendBudget) -> None:
         self.clients: dict[str, WayBack] = {}
         self.servers: dict[WayBack, None] = {}
+        self.queued_bytes = 0
         self._limits = limits
+        self._budget = budget
         self._drop = drop
         self._number = int.from_bytes(os.urandom(LINE_BYTES))
         self._held: dict[str, _Held] = {}
-        self._held_bytes = 0
         self._passed: dict[tuple[str, str], _Passed] = {}  # the recent invitations, by client and server, oldest first
 
     def next_number(self) -> int:
@@ -111,12 +115,15 @@ class ReturnPaths:
     def hold(self, address: str, number: int, frame: bytes) -> None:
         """Keep a frame for a client that is not connected."""
         # The oldest clients have probably gone, so their frames make room.
-        while self._held and (self._held_bytes + len(frame) > self._limits.outgoing_bytes or len(self._held) > self._limits.connections):
+        while self._held and (self.queued_bytes + len(frame) > self._limits.outgoing_bytes or len(self._held) > self._limits.connections):
             self._give_up(next(iter(self._held)))
+        if not self._budget.admits(self, len(frame)):
+            self._drop(address, 1, "the queues of this node are full")
+            return
         if address not in self._held:
             self._held[address] = _Held([], asyncio.get_running_loop().call_later(self._limits.reach_s, self._give_up, address))
         self._held[address].frames.append((number, frame))
-        self._held_bytes += len(frame)
+        self.queued_bytes += len(frame)
 
     def pass_on(self, invitation: Invitation) -> None:
         """Hand an invitation to its client, or else to the servers from which that client's request may have come."""
@@ -138,17 +145,17 @@ class ReturnPaths:
             for way in self.servers:
                 way.send_back(0, frame)
 
-    def close(self) -> None:
+    def discard_queue(self, why: str) -> None:
         """Drop the frames that still wait."""
         for address in list(self._held):
-            self._give_up(address)
+            self._drop(address, len(self._release(address)), why)
 
     def _release(self, address: str) -> list[tuple[int, bytes]]:
         held = self._held.pop(address, None)
         if held is None:
             return []
         held.timer.cancel()
-        self._held_bytes -= sum(len(frame) for _, frame in held.frames)
+        self.queued_bytes -= sum(len(frame) for _, frame in held.frames)
         return held.frames
 
     def _give_up(self, address: str) -> None:

@@ -1,0 +1,107 @@
+"""`SendBudget`: limits the frames that wait for slow peers, for each peer and for the node as a whole.
+
+A peer that stops reading must not use up the room of the others. Bytes that a connection has buffered can't be taken back without cutting
+a frame in two, so the only way to make room is to end that connection.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Protocol
+
+from attrs import define
+
+SMALL_BYTES = 16 * 1024
+"""A frame of at most this size needs no room if nothing else waits for its peer, because the kernel nearly always takes it at once."""
+SAMPLE_S = 0.25
+"""While frames wait, the budget checks at this interval which queues have moved."""
+_STALLED_SAMPLES = 2
+"""One sample without progress proves nothing, because this node itself may have been in a long tick."""
+
+
+class SendQueue(Protocol):
+    """Frames that wait to be sent, usually to one peer."""
+
+    @property
+    def queued_bytes(self) -> int:
+        """Their total size."""
+
+    def discard_queue(self, why: str) -> None:
+        """Drop all of them, and end the connection if that is necessary."""
+
+
+@define
+class _Usage:
+    """What the budget knows about a queue.
+
+    Attributes:
+        unmoved_bytes: the size that the queue has if nothing has left it since the last sample.
+        idle_samples: for how many samples in a row nothing has left it.
+    """
+
+    unmoved_bytes: int
+    idle_samples: int = 0
+
+
+class SendBudget:
+    """Lets one queue take `peer_bytes`, and all queues together twice as much."""
+
+    def __init__(self, peer_bytes: int) -> None:
+        self._peer_bytes = peer_bytes
+        self._total_bytes = 2 * peer_bytes
+        self._usage: dict[SendQueue, _Usage] = {}
+        self._used_bytes = 0  # an upper bound, since the queues don't report what leaves them
+        self._timer: asyncio.TimerHandle | None = None
+
+    def admits(self, queue: SendQueue, frame_bytes: int) -> bool:
+        """Return whether a frame may join a queue, and count it if so. This may discard other queues."""
+        queued_bytes = queue.queued_bytes
+        # An empty queue accepts even a frame above the limit for one peer.
+        if queued_bytes and queued_bytes + frame_bytes > self._peer_bytes:
+            return False
+        if self._used_bytes + frame_bytes > self._total_bytes and not self._make_room(queue, frame_bytes):
+            return False
+        if not queued_bytes or queue not in self._usage:
+            self._usage[queue] = _Usage(queued_bytes)
+        self._usage[queue].unmoved_bytes += frame_bytes
+        self._used_bytes += frame_bytes
+        if self._timer is None:
+            self._timer = asyncio.get_running_loop().call_later(SAMPLE_S, self._sample)
+        return True
+
+    def _make_room(self, queue: SendQueue, frame_bytes: int) -> bool:
+        """Discard other queues until a frame fits, and return whether it does.
+
+        Stalled queues go first. A queue that still moves goes only if it has far more than its share, since otherwise peers with equal
+        queues would push each other out, and none would get its frames.
+        """
+        sizes = {other: size for other in self._usage if (size := other.queued_bytes)}
+        self._used_bytes = sum(sizes.values())
+        fair_bytes = 2 * (sizes.pop(queue, 0) + frame_bytes)
+        stalled = {other for other in sizes if self._usage[other].idle_samples >= _STALLED_SAMPLES}
+        victims = [other for other in sizes if other in stalled or sizes[other] > fair_bytes]
+        victims.sort(key=lambda other: (other in stalled, sizes[other]))
+        while self._used_bytes and self._used_bytes + frame_bytes > self._total_bytes:
+            if not victims:
+                return False
+            victim = victims.pop()
+            del self._usage[victim]
+            self._used_bytes -= sizes[victim]
+            victim.discard_queue("it reads too slowly, and other peers need the room of its queue")
+        return True
+
+    def _sample(self) -> None:
+        """Note which queues have moved, and forget the empty ones."""
+        for queue, usage in list(self._usage.items()):
+            queued_bytes = queue.queued_bytes
+            usage.idle_samples = 0 if queued_bytes < usage.unmoved_bytes else usage.idle_samples + 1
+            usage.unmoved_bytes = queued_bytes
+            if not queued_bytes:
+                del self._usage[queue]
+        self._used_bytes = sum(usage.unmoved_bytes for usage in self._usage.values())
+        self._timer = asyncio.get_running_loop().call_later(SAMPLE_S, self._sample) if self._usage else None
+
+    def close(self) -> None:
+        """Stop watching the queues."""
+        if self._timer is not None:
+            self._timer.cancel()
