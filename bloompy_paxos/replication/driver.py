@@ -263,8 +263,7 @@ class ReplicaDriver(Driver):
         is_whole = len(positions) == len(arrival.rows)
         # For a few new calls, the receipt would cost more than the copies that it saves.
         if not is_whole or len(positions) > FEW_CALLS:
-            receipt = BusyReceipt(self._replica.state.progress.ticks.step, BUSY, "", [], arrival.ticket.numbers, refused)
-            self.outbox.forward(arrival.client, RECEIPT, [(arrival.client, encode(receipt))])
+            self._send_busy_receipt(arrival.client, arrival.ticket.numbers, refused)
         self._queue(arrival.only(positions), peer, size_bytes if is_whole else None)
 
     def _queue(self, arrival: Arrival, peer: str, size_bytes: int | None) -> None:
@@ -488,6 +487,8 @@ class ReplicaDriver(Driver):
             self._send_receipt(client, ANSWERED, channel, list(replies))
         for (client, outcome, reason), numbers in outcomes.refusals.items():
             self._send_receipt(client, outcome, reason, numbers)
+        for client, numbers in outcomes.withdrawn.items():
+            self._send_busy_receipt(client, numbers, refused=numbers)
 
     def _send_large_replies(self, client: str, channel: str, replies: list[tuple[int, PlainRow]]) -> None:
         """Send numbered replies at once, each in one frame with its receipt. If a reply fits into no frame, tell its caller."""
@@ -505,6 +506,10 @@ class ReplicaDriver(Driver):
 
     def _send_receipt(self, client: str, outcome: str, detail: str, numbers: list[int]) -> None:
         self.outbox.forward(client, RECEIPT, [self._receipt(client, outcome, detail, numbers)])
+
+    def _send_busy_receipt(self, client: str, arrived: list[int], refused: list[int]) -> None:
+        receipt = BusyReceipt(self._replica.state.progress.ticks.step, BUSY, "", [], arrived, refused)
+        self.outbox.forward(client, RECEIPT, [(client, encode(receipt))])
 
     def _receipt(self, client: str, outcome: str, detail: str, numbers: list[int]) -> PlainRow:
         return client, encode(Receipt(self._replica.state.progress.ticks.step, outcome, detail, numbers))

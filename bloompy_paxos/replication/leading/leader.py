@@ -11,9 +11,11 @@ import logging
 import math
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import cached_property
 
 from attrs import Factory, define
 
+from bloompy.engine.dead_letter_limits import DeadLetterSizes
 from bloompy.engine.questions import answers
 from bloompy.engine.rows.tick_types import Commit, DurableChanges, Tick, TickBatch
 from bloompy.errors import GroupSealed, WireError
@@ -22,6 +24,8 @@ from bloompy.runtime.failed_starts import add_stored_row_hint
 from bloompy.runtime.groups.membership import Membership
 from bloompy.runtime.groups.routing_channels import FAILED, SEALED
 from bloompy.runtime.replica_protocol import ReplicaObserver
+from bloompy.runtime.ticks.batch_bisection import DEAD_LETTER_TABLE
+from bloompy.runtime.ticks.mailbox import mailbox_for
 from bloompy.schema import Key, PlainRow
 from bloompy_paxos.replication.leading.call_records import CallRecords
 from bloompy_paxos.replication.leading.group_clock import GroupClock
@@ -31,10 +35,13 @@ from bloompy_paxos.replication.leading.results import Answer, Failure, Results, 
 from bloompy_paxos.replication.leading.ticks import InputTicks, text_of
 from bloompy_paxos.replication.state.catalog import CALLS, Catalog
 from bloompy_paxos.replication.state.committed import CommittedState
-from bloompy_paxos.replication.state.entries import Answered, Effects, Failed, Shown, Start, Taken, TickState
+from bloompy_paxos.replication.state.entries import Answered, Change, Effects, Failed, Shown, Start, Taken, TickState
 from bloompy_paxos.replication.state.row_codecs import RowCodecs, Rows
 from bloompy_paxos.replication.state.table_codecs import ForeignTable, OwnTable
 from bloompy_paxos.replication.state.tables import MachineTables
+
+ENTRY_REPLY_BYTES = 8_000_000
+"""Once the replies of an entry have this size, the leader runs no further calls in it, and their clients repeat them."""
 
 _LOG = logging.getLogger("bloompy.node")
 
@@ -45,12 +52,14 @@ class Proposal:
 
     Attributes:
         decoded: the entry's changes as rows, by the number of the table.
+        rewritten: the tables in which the entry changes a row more than once, by number. It has only the net change of these.
         announced_work_s: how long its ticks took, if the leader has asked the followers to wait for them.
     """
 
     effects: Effects
     results: Results = Factory(Results)
     decoded: dict[int, dict[Key, PlainRow | None]] = Factory(dict)
+    rewritten: dict[int, OwnTable] = Factory(dict)
     announced_work_s: float = 0.0
 
 
@@ -104,6 +113,7 @@ class Leader(InputTicks):
         self._unsendable: set[str] = set()  # those of them that have had a warning
         self._proposal = Proposal(Effects(TickState()))
         self._serves_follower = False  # the current input is that of another member
+        self._has_new_calls = False  # calls have been admitted since `_refuse_unread_calls`
         self._questions: dict[str, set[PlainRow]] = {}  # those of the current input, by scratch
 
     def _show_to(self, member: str, collections: Sequence[str]) -> None:
@@ -189,6 +199,9 @@ class Leader(InputTicks):
         self._write({name: {key: evaluator.read(name).get(key) for key in moved} for name, moved in pending.items()})
         records, effects.forgetting = self.calls.finish(self.now)
         self._write({CALLS: records, **self._tables.renewed_lifetimes()})
+        if rewritten := self._proposal.rewritten:
+            effects.changes = [change for change in effects.changes if change.table not in rewritten]
+            effects.changes += [table.encode_moved(self._proposal.decoded[number]) for number, table in rewritten.items()]
         timers = {name: (timer.due, timer.fired) for name, timer in machine.timetable.timers.items()}
         changes = [self._table_codecs[name].encode_moved(moved) for name, moved in pending.items()]
         effects.ticks = TickState(machine.step, self.now, timers, sorted(evaluator.staged_views), changes, carried, mailbox)
@@ -203,18 +216,37 @@ class Leader(InputTicks):
         for name, moved in moves.items():
             if moved:
                 table = self._table_codecs[name]
-                self._proposal.effects.changes.append(table.encode_moved(moved))
-                self._proposal.decoded.setdefault(table.number, {}).update(moved)
+                self._add_change(table, table.encode_moved(moved), dict(moved))
 
     def _commit(self, change: DurableChanges) -> None:
         """Add the changes of a tick to the entry. If a value cannot be stored, add nothing, and raise WireError, which undoes the tick."""
         names = {**change.deleted, **change.upserted}
-        changes = [(self._table_codecs[name], change.deleted.get(name, ()), change.upserted.get(name, ())) for name in names]
-        self._proposal.effects.changes += [table.encode(keys, rows) for table, keys, rows in changes]
-        for table, keys, rows in changes:
-            moved = self._proposal.decoded.setdefault(table.number, {})
-            moved.update(dict.fromkeys(keys))
+        changes = []
+        for name in names:
+            table = self._table_codecs[name]
+            keys = change.deleted.get(name, ())
+            rows = change.upserted.get(name, ())
+            moved: dict[Key, PlainRow | None] = dict.fromkeys(keys)
             moved.update(zip(map(table.key_of, rows), rows, strict=True))
+            # Even a version that the entry won't have must be encoded, because only its own tick can still be undone.
+            changes.append((table, table.encode(keys, rows), moved))
+        for table, encoded, moved in changes:
+            self._add_change(table, encoded, moved)
+
+    def _add_change(self, table: OwnTable, encoded: Change, moved: dict[Key, PlainRow | None]) -> None:
+        """Add a change of one table to the entry, in both of its forms.
+
+        A replica merges the changes of an entry by key before any rule sees them. So it gets the same from the net change of a table.
+        """
+        proposal = self._proposal
+        earlier = proposal.decoded.setdefault(table.number, moved)
+        if earlier is not moved:
+            if not earlier.keys().isdisjoint(moved.keys()):
+                proposal.rewritten[table.number] = table
+            earlier.update(moved)
+            if table.number in proposal.rewritten:
+                return
+        proposal.effects.changes.append(encoded)
 
     # -- the takeover
 
@@ -345,6 +377,7 @@ class Leader(InputTicks):
         rows = arrival.rows
         if arrival.ticket is not None:
             rows = self.calls.admit(arrival, self.machine.step + 1, self._proposal.results.outcomes)
+            self._has_new_calls = True
         if rows:
             self.mailbox.put(arrival.channel, rows)
 
@@ -396,6 +429,19 @@ class Leader(InputTicks):
     def _send(self, outgoing: Mapping[str, list[PlainRow]]) -> None:
         results = self._proposal.results
         results.messages += self.calls.take_replies(outgoing, results.outcomes).items()
+        if results.outcomes.reply_bytes > ENTRY_REPLY_BYTES and self._has_new_calls:
+            self._refuse_unread_calls()
+
+    def _refuse_unread_calls(self) -> None:
+        """Take the calls that no tick has read yet out of the entry. A few tiny requests could otherwise make it take gigabytes."""
+        self._has_new_calls = False
+        unread = list(self.mailbox)
+        refused = self.calls.withdraw({id(row) for _, rows in unread for row in rows}, self._proposal.results.outcomes)
+        if refused:
+            self.mailbox = mailbox_for(self.machine)
+            for channel, rows in unread:
+                if remaining := [row for row in rows if id(row) not in refused]:
+                    self.mailbox.put(channel, remaining)
 
     def _show(self, tick: Tick) -> None:
         """Add the new rows for which followers wait to the entry."""
@@ -426,6 +472,13 @@ class Leader(InputTicks):
                 self._proposal.effects.notices.append(Answered(question, self._codecs.encode_derived(declared.of, plain_rows)))
             except WireError as error:
                 self._tell_follower(question, error)
+
+    @cached_property
+    def _dead_letter_sizes(self) -> DeadLetterSizes:
+        return DeadLetterSizes(self.machine.evaluator.read(DEAD_LETTER_TABLE).values())
+
+    def _letters_displaced_by(self, letter: PlainRow) -> Sequence[int]:
+        return self._dead_letter_sizes.add(letter)
 
     def _set_aside(self, collection: str, row: PlainRow, error: Exception) -> None:
         results = self._proposal.results
