@@ -132,7 +132,8 @@ class P(Bloom):
     def bound(self):
         self.out <= ((NAME.k, NAME.v) for NAME in self.item if self.other[NAME.k].v > 0 or NAME.k in self.other)
         self.out <= ((a, NAME) for a, NAME in self.item for z in [a, NAME] if any(NAME == o.v for o in self.other))
-        self.groups <= ((NAME.k, agg.count(), agg.max(self.other[NAME.k].v if NAME.v else 0)) for NAME in self.item)
+        self.groups <= ((NAME.k, agg.count(), agg.max(self.other[NAME.k].v if NAME.v else 0))
+                        for NAME in self.item if not NAME.v or NAME.k in self.other)
         self.ranks <= ((NAME, agg.rank(a)) for a, NAME in self.item)
 
     @rule

@@ -311,6 +311,7 @@ def failed_steps(answer):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("title", VALUES)
+@pytest.mark.usefixtures("lacking_statements")  # Outside a recursion, a nested `min` without rows would fail the tick.
 def test_why_gives_the_reasons_that_it_gives_without_a_recursion(title):
     explained = 0
     for tables in random_changes(seed=0, ticks=2):
