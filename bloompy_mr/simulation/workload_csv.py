@@ -65,7 +65,9 @@ def read_jobs(path: str | os.PathLike[str], encoding: str | None = None, *, valu
                 f"{path}, column {problem}", hint="write numbers without separators of thousands, and with one or two decimals"
             )
     signs = {name: guess.options[name] for name in ("decimal", "thousands") if name in guess.options}
-    options = FileOptions("csv", encoding=encoding, multiline="multiline" in guess.options, spelling=ValueNotation(**signs)).parted()
+    multiline = "multiline" in guess.options
+    # A job needs at least its number of maps, so a line of empty fields can't be one.
+    options = FileOptions("csv", encoding=encoding, multiline=multiline, spelling=ValueNotation(**signs), empty_records=False).parted()
     rows = _rows(path, options, names, numbers)
     jobs = [_job(path, line, dict(zip(names, cells, strict=True)), value_names) for *cells, _, line in rows]
     if not jobs:

@@ -375,7 +375,7 @@ def _json_values(column: Column, values: Sequence[Any]) -> Sequence[Any]:
     except CONVERSION_ERRORS as error:
         raise DataError(f"{column.name} has values that JSON cannot represent: {error}", hint="use .rows instead") from None
     if read_back != json_values:  # The encoder writes NaN and infinity as null.
-        hint = "use .csv or .parquet instead"
+        hint = "use .rows instead, or .csv or .parquet if the column holds only numbers"
         raise DataError(f"{column.name} is infinity or NaN in some rows, which JSON cannot represent", hint=hint)
     if column.type not in (Any, object):
         check_round_trip(column, values, from_values, read_back)
