@@ -11,7 +11,7 @@ from typing import Protocol
 
 from attrs import define
 
-SMALL_BYTES = 16 * 1024
+FREE_BYTES = 16 * 1024
 """A frame of at most this size needs no room if nothing else waits for its peer, because the kernel nearly always takes it at once."""
 SAMPLE_S = 0.25
 """While frames wait, the budget checks at this interval which queues have moved."""
