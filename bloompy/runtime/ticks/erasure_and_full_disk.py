@@ -10,11 +10,13 @@ from __future__ import annotations
 
 import logging
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 from bloompy.base.heap_trim import trim_heap
 from bloompy.base.limits import Limits
 from bloompy.engine.machine import Machine
+from bloompy.engine.one_input_machine import MAX_FOLLOW_UPS, OneInputMachine
 from bloompy.engine.rows.tick_types import Expiry, KeyChange, PlainRow, TickBatch
 from bloompy.runtime.interfaces import ERASE_S, Clock, TendedStore, Timer
 from bloompy.runtime.ticks.batch_bisection import dead_letter_changes, split_into_units
@@ -144,6 +146,24 @@ class StoreMaintenance:
         """Count the bytes of a frame that arrived during a shortage. Return False if too many have arrived to keep its messages."""
         self._received_bytes += len(frame)
         return self._received_bytes <= self._limits.frame_bytes
+
+    def deserves_reserve(self, batch: TickBatch) -> bool:
+        """Return whether a rejected tick should run again with the store's reserve, because it finishes what an accepted input has started.
+
+        No input may overtake such a follow-up tick, so it would otherwise block even the deletes.
+        """
+        machine = self._machine
+        is_follow_up = batch.empty and isinstance(machine, OneInputMachine) and 0 < machine.follow_ups < MAX_FOLLOW_UPS
+        return is_follow_up and not self._store.thrifty
+
+    @contextmanager
+    def using_reserve(self) -> Iterator[None]:
+        """Let the ticks in a `with` block use the reserve, in a program that otherwise may not."""
+        self._store.thrifty = True
+        try:
+            yield
+        finally:
+            self._store.thrifty = False
 
     def put_off(self, batch: TickBatch) -> None:
         """Keep the input of a tick that the store has rejected. Messages wait for room; all other input is staged again."""

@@ -187,6 +187,24 @@ def test_a_waiting_write_delays_no_message_and_no_timer(store: EmbeddedStore, wr
     assert LARGE in after_a_crash(store).values()
 
 
+def test_a_follow_up_tick_that_writes_blocks_no_delete(store: EmbeddedStore) -> None:
+    class Noting(Shelf):
+        asked = table("key")
+
+        @rule
+        def note(self) -> None:
+            self.asked <+ ((g.key,) for g in self.get)
+            self.data <+ ((a.key + "?", 0) for a in self.asked if a.key + "?" not in self.data)
+
+    rig = started(store, Noting())
+    with failing(logs, "allocate", errno.ENOSPC):
+        rig.driver.take_in([("put", [("me", "large", LARGE)])], "peer")
+        for channel_name in ("get", "put", "remove"):
+            rig.receive(channel_name, ("me", "small", 1) if channel_name == "put" else ("me", "first"))
+        assert acknowledged(rig) == {"first"}
+        assert after_a_crash(store) == {"first?": 0}
+
+
 @pytest.mark.parametrize("message_between", [False, True])
 def test_a_callers_delete_joins_the_changes_that_wait(store: EmbeddedStore, message_between: bool) -> None:
     rig = started(store, Cupboard())
