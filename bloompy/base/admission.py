@@ -14,6 +14,7 @@ class Admission:
 
     Attributes:
         channels: the channels of requests. Each has a column `client`, with the address for the reply. Clients must retry.
+            A column `acked`, if there is one, has the lowest number of the session for which the client still waits.
         session, number: the two columns that identify a request. The numbers of a session grow.
         open_in: the tables that have a row for each request on which the rules are still working.
         limit: the number of such requests, or a function that computes it from the program's params.

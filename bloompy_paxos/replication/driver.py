@@ -29,6 +29,7 @@ from bloompy.errors import (
     WireError,
 )
 from bloompy.language.ir.nodes import Collection
+from bloompy.runtime.calls.overload_policy import FEW_REQUESTS
 from bloompy.runtime.calls.pending_call import PendingCall, ReplyFuture
 from bloompy.runtime.calls.reply_matching import NO_MAJORITY_HINT
 from bloompy.runtime.driver import Driver
@@ -46,6 +47,7 @@ from bloompy.runtime.groups.routing_channels import (
 )
 from bloompy.runtime.interfaces import Timer
 from bloompy.runtime.member_gate import MemberGate
+from bloompy.runtime.transports.addresses import address_of_peer
 from bloompy.runtime.transports.decode_limits import MAX_PARTS
 from bloompy_paxos.replication.admission import Admission
 from bloompy_paxos.replication.direct_requests import DirectRequests
@@ -53,7 +55,6 @@ from bloompy_paxos.replication.fencing import HARMLESS, NOT_ADMITTED, WHILE_MUTE
 from bloompy_paxos.replication.leading.call_records import UNSENDABLE_REPLY, Outcomes
 from bloompy_paxos.replication.leading.inputs import QUESTION, Arrival, InputQueue
 from bloompy_paxos.replication.leading.leader import Leader
-from bloompy_paxos.replication.leading.queued_calls import FEW_CALLS
 from bloompy_paxos.replication.leading.results import Answer, Failure, Results, Ticked
 from bloompy_paxos.replication.log_port import LogPort, Restored
 from bloompy_paxos.replication.log_reader import Decree, LogReader
@@ -126,6 +127,7 @@ class ReplicaDriver(Driver):
         self._log_driver = log_driver
         self._log_channels = frozenset(log_driver.machine.program.by_name)
         self._queued_asks: dict[ReplyFuture, Timer] = {}  # the questions that the group has not committed yet, with their deadlines
+        replica.queue.on_busy = self._send_busy_receipt
         self.machine.intercept = self._take_staged
         self.gate.started = lambda: (*replica.reader.progress.sessions, *[NOT_ADMITTED] * replica.stamping.is_muted)
         self.gate.step = lambda: replica.state.progress.ticks.step
@@ -147,7 +149,7 @@ class ReplicaDriver(Driver):
             return
         self.counters.frames_received += 1
         letters = self._replica.stamping.decode(frame, partial(self.refuse, peer))
-        member = peer.partition(" (")[0]
+        member = address_of_peer(peer)
         known = self._replica.reader.progress.sessions.get(member)
         if stamp.has_other_history(self._replica.stamping.stamp):
             self.run_guarded(partial(self._refuse_history, member, stamp, letters))
@@ -262,7 +264,7 @@ class ReplicaDriver(Driver):
         positions, refused = self._replica.queue.calls.select(arrival.client, arrival.ticket)
         is_whole = len(positions) == len(arrival.rows)
         # For a few new calls, the receipt would cost more than the copies that it saves.
-        if not is_whole or len(positions) > FEW_CALLS:
+        if not is_whole or len(positions) > FEW_REQUESTS:
             self._send_busy_receipt(arrival.client, arrival.ticket.numbers, refused)
         self._queue(arrival.only(positions), peer, size_bytes if is_whole else None)
 
@@ -272,7 +274,7 @@ class ReplicaDriver(Driver):
             return
         self.counters.rows_received += len(arrival.rows)
         try:
-            for unfit, error in self._replica.queue.add_messages(arrival, size_bytes):
+            for unfit, error in self._replica.queue.add_messages(arrival, size_bytes, address_of_peer(peer)):
                 self.refuse(peer, "unfit", error)
                 self._refuse_calls(unfit, FAILED, error.message)
         except TransportError as error:
@@ -344,6 +346,10 @@ class ReplicaDriver(Driver):
     def lack_of_majority(self) -> str:
         """Return why the group seems to have no majority, or "" if this replica knows a leader."""
         return "" if self.gate.leader else f"{self.machine.member} knows no leader, which needs a majority of the members"
+
+    def overload(self) -> str:
+        """Return "", because a member refuses no inserted request."""
+        return ""
 
     def end(self) -> None:
         """Do nothing. An inserted request takes effect even if its caller no longer waits."""

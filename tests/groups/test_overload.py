@@ -61,7 +61,7 @@ def queue_lengths(monkeypatch):
     """Make all limits small. Return a list that gets the length of a member's queue whenever that grows."""
     monkeypatch.setattr(call_window, "WINDOW_CALLS", WINDOW_CALLS)
     monkeypatch.setattr(queued_calls, "FULL_CALLS", FULL_CALLS)
-    monkeypatch.setattr(queued_calls, "FEW_CALLS", 1)
+    monkeypatch.setattr(queued_calls, "FEW_REQUESTS", 1)
     for module in (inputs, queued_calls):
         monkeypatch.setattr(module, "INPUT_CALLS", 16)
     lengths = []

@@ -177,7 +177,7 @@ def test_a_follower_repeats_a_large_input_seldom(monkeypatch):
 def test_a_message_from_the_same_process_that_cannot_be_encoded_is_rejected_alone():
     _, group = started(Tallies)
     queue = group.leader._host.replica.queue
-    rejected = queue.add_messages(Arrival("request", [("g", "c", 1), ("g", "c", object()), ("g", "c", 2)]), None)
+    rejected = queue.add_messages(Arrival("request", [("g", "c", 1), ("g", "c", object()), ("g", "c", 2)]), None, "c")
     assert [type(error) for _, error in rejected] == [WireError]
     assert [row[2] for part in queue.take().parts for row in queue._codecs.decode(part.rows)] == [1, 2]
 

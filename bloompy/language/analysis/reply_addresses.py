@@ -2,18 +2,13 @@
 
 from __future__ import annotations
 
-from bloompy.language.analysis.request_flow import reads_of, rules_downstream
+from bloompy.language.analysis.request_flow import rules_downstream
 from bloompy.language.ir.equality_condition_classes import column_of
 from bloompy.language.ir.nodes import Program, Scan
 
 
 def reply_address_columns(program: Program, request: str) -> list[int]:
-    """Return the positions of the columns of `request` that the rules copy into the address of a message.
-
-    The list is empty if a rule reads `dead_letter`, because such a program may answer failed requests itself.
-    """
-    if any("dead_letter" in reads_of(rule) for rule in program.rules):
-        return []
+    """Return the positions of the columns of `request` that the rules copy into the address of a message."""
     rules = [rule for rule in rules_downstream(program, request, program.rules) if rule.operator != "<-"]
     copies = [
         ((scan.collection, source), (rule.head, target))

@@ -6,11 +6,14 @@ could keep out those that open it.
 
 from __future__ import annotations
 
-from collections import OrderedDict
-from collections.abc import Iterable
+from math import inf
+
+from bloompy.runtime.calls.overload_policy import SendLimit, WaitingRequests
 
 WINDOW_CALLS = 256
-"""The size of a window, unless the partition has refused calls."""
+"""The size of a window, unless the partition is busy."""
+_PAUSE_S = 0.1
+"""After a refusal, no call enters for this long. Otherwise the refused ones would bounce back and forth."""
 
 
 class CallWindow:
@@ -18,44 +21,55 @@ class CallWindow:
 
     Attributes:
         inside: the calls that have been sent, and are not known to be committed.
-        waiting: the calls that wait for room, in their order.
+        waiting: the calls that wait for room.
+        limit: makes the window smaller while the partition is busy.
     """
 
     def __init__(self) -> None:
         self.inside: dict[int, None] = {}
-        self.waiting: OrderedDict[int, None] = OrderedDict()
-        self._size = WINDOW_CALLS
+        self.waiting: WaitingRequests[int] = WaitingRequests()
+        self.limit = SendLimit()
+        self._refused_at = -inf
 
-    def enter(self, number: int) -> bool:
+    def _room(self, now: float, timeout_s: float) -> int:
+        if not self.limit.is_active:
+            return WINDOW_CALLS - len(self.inside)
+        if 0 <= now - self._refused_at < _PAUSE_S:
+            return 0
+        return min(self.limit.allowed(now, timeout_s), WINDOW_CALLS) - len(self.inside)
+
+    def enter(self, number: int, began_at: float, timeout_s: float, now: float) -> bool:
         """Return whether a call may be sent now. If not, it waits."""
-        if number not in self.inside and (self.waiting or len(self.inside) >= self._size):
-            self.waiting[number] = None
+        if self.limit.is_active and not self.waiting:
+            self.limit.lift_if_calm(now)
+        if number not in self.inside and (self.waiting or self._room(now, timeout_s) <= 0):
+            self.waiting.add(number, began_at, timeout_s)
             return False
         self.inside[number] = None
         return True
 
     def leave(self, number: int) -> None:
         """Forget a call."""
-        self.inside.pop(number, None)
-        self.waiting.pop(number, None)
+        if number in self.inside:
+            del self.inside[number]
+        else:
+            self.waiting.discard(number)
 
-    def admit(self) -> list[int]:
+    def admit(self, now: float) -> list[int]:
         """Let waiting calls enter while there is room, and return them."""
-        room = min(self._size - len(self.inside), len(self.waiting))
-        numbers = [self.waiting.popitem(last=False)[0] for _ in range(room)]
+        numbers = [self.waiting.pop(now) for _ in range(min(self._room(now, self.waiting.timeout_s), len(self.waiting)))]
         self.inside.update(dict.fromkeys(numbers))
         return numbers
 
-    def shrink(self, refused: Iterable[int]) -> None:
-        """Let refused calls wait again, before all others, and give their room up. One call stays, and is repeated like a lost one."""
-        for number in sorted(refused, reverse=True):
-            if number in self.inside:
-                if len(self.inside) > 1:
-                    del self.inside[number]
-                    self.waiting[number] = None
-                    self.waiting.move_to_end(number, last=False)
-                self._size = len(self.inside)
+    def note_commit(self, number: int, now: float) -> None:
+        """Take note that the partition has committed a call. This is only needed while the limit is active."""
+        if number in self.inside:
+            self.limit.note_answer(now)
 
-    def grow(self) -> None:
-        """Take some room back, because the partition has committed calls."""
-        self._size = min(self._size + self._size // 8 + 1, WINDOW_CALLS)
+    def take_back(self, number: int, began_at: float, timeout_s: float, now: float) -> None:
+        """Let a refused call wait again, ahead of all others."""
+        if number in self.inside:
+            self._refused_at = now
+            self.limit.start_again()
+            del self.inside[number]
+            self.waiting.add(number, began_at, timeout_s, is_oldest=True)

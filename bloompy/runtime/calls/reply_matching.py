@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Hashable, Iterable
+from contextlib import suppress
 from typing import Any, Protocol
 
 from attrs import define
@@ -17,10 +18,13 @@ from attrs import define
 from bloompy.base.human_readable_text import printable, short_repr
 from bloompy.errors import AmbiguousReply, CallTimeout, IncompatibleVersion, NoMajority, UsageError
 from bloompy.language.ir.program import Collection, Program
+from bloompy.runtime.calls.call_index import CallIndex
 from bloompy.runtime.calls.call_lines import CallLines, Prober
 from bloompy.runtime.calls.outbox import Outbox
+from bloompy.runtime.calls.overload_policy import overload_text
 from bloompy.runtime.calls.pending_call import AMBIGUITY_HINT, PendingCall, ReplyColumns, ReplyFuture
 from bloompy.runtime.interfaces import Clock
+from bloompy.runtime.transports.connections.refusals import CONNECTIONS_HINT
 from bloompy.runtime.transports.own_account import OtherAccount
 from bloompy.schema import PlainRow
 
@@ -73,6 +77,7 @@ class PendingCalls:
         self._open_calls = 0
         self._lone_calls = 0  # how many calls in a row have begun while no other was open
         self._unanswered: dict[PendingCall, None] = {}  # an ordered set
+        self._indexes: dict[Callable[[PendingCall], Hashable], CallIndex] = {}  # by their key functions; empty until a call fails
         # The latest reply rows that matched no call. Each has a serial number, taken from `_unmatched_count`.
         self._unmatched_rows: dict[ReplyColumns, deque[tuple[int, PlainRow]]] = {}
         self._unmatched_count = 0
@@ -109,7 +114,7 @@ class PendingCalls:
             Exception: any error of `expect` or `send`, or the error that made the request fail.
         """
         loop = asyncio.get_running_loop()
-        call = self.expect(request, row, reply, loop.create_future(), send, share_reply)
+        call = self.expect(request, row, reply, loop.create_future(), send, timeout_s, share_reply)
         deadline = loop.time() + timeout_s
         deadlines = self._deadlines.get(timeout_s)
         if deadlines is None:
@@ -147,6 +152,7 @@ class PendingCalls:
         reply: str,
         answer: ReplyFuture,
         send: Callable[[PendingCall], object],
+        timeout_s: float,
         share_reply: bool | None = None,
     ) -> PendingCall:
         """Make a call. The future `answer` will get the row of `reply` that has the key values of the request `row`.
@@ -159,13 +165,16 @@ class PendingCalls:
             raise UsageError(f"a call of {request!r} has share_reply={short_repr(share_reply)}", hint=hint)
         columns, positions = self.correlation(request, reply)
         values = tuple([row[i] for i in positions])
-        return PendingCall(request, row, columns, values, answer, positions, self._unmatched_count, send, share_reply)
+        return PendingCall(request, row, columns, values, answer, positions, self._unmatched_count, send, timeout_s, share_reply)
 
     def begin(self, call: PendingCall) -> None:
         """Send the request of a call, now or when no other request can get the same reply. Raise any error of sending it now."""
         try:
             is_its_turn = self.lines.join(call)
             self._unanswered[call] = None
+            if self._indexes:
+                for index in self._indexes.values():
+                    index.add(call)
             if is_its_turn:
                 call.send(call)
         except Exception:  # Nothing was sent, so the next call must not wait for a reply.
@@ -178,6 +187,11 @@ class PendingCalls:
         carrier, call.carrier = call.carrier, None
         if carrier is not None:
             carrier.end()
+        if self._outbox.node_calls is not None:
+            self._outbox.node_calls.leave(call)
+        if self._indexes:
+            for index in self._indexes.values():
+                index.discard(call)
         self._unanswered.pop(call, None)
         self.lines.leave(call)
 
@@ -201,6 +215,11 @@ class PendingCalls:
             self._unanswered.pop(call, None)
             if not call.answer.done():
                 call.answer.set_result(row)
+
+    def note_busy(self, address: str) -> None:
+        """Take note that a node has said that it is busy."""
+        if self._unanswered:
+            self._outbox.note_busy(address, (call for call in self._unanswered if self._is_in_flight(call)), self.lines.clock)
 
     def note_refusal(self, peer: str, reason: str, error: Exception) -> None:
         """Take note of a rejected connection, or of a rejected message, which may have been a reply.
@@ -239,16 +258,28 @@ class PendingCalls:
             error = CallTimeout(f"{message}: the handshake with {address} fails: {cause.message}", hint=cause.hint)
             error.__cause__ = cause
             return error
+        if refusal_of_connection := self._outbox.find_full_server(call):
+            return CallTimeout(f"{message}: {refusal_of_connection}", hint=CONNECTIONS_HINT)
         if (refusal := self._last_refusal)[0] > call.begun:
             message += f"; meanwhile {refusal[1]}"
         if call.carrier is not None and (lack := call.carrier.lack_of_majority()):
             return NoMajority(f"{message}: {lack}", hint=f"{NO_MAJORITY_HINT}, so {_RETRY_ADVICE}")
+        if overload := self._overload_of(call):
+            return CallTimeout(f"{message}: {overload}", hint=f"call less often, or pass a longer timeout_s; {_RETRY_ADVICE}")
         if near_misses:
             return CallTimeout(
                 f"{message}; instead came {'; '.join(near_misses)}",
                 hint=f"copy {', '.join(names)} unchanged from the request to the reply; the other node may have done the work",
             )
         return CallTimeout(message, hint=f"check that the other node runs; it may have done the work, so {_RETRY_ADVICE}")
+
+    def _overload_of(self, call: PendingCall) -> str:
+        """Return what to tell a caller if the receiver of its request is overloaded, and otherwise ""."""
+        if call.carrier is not None:
+            return call.carrier.overload()
+        if self._outbox.node_calls is not None and (address := self._outbox.node_calls.busy_receiver_of(call)):
+            return overload_text(address, was_sent=not call.is_held)
+        return ""
 
     def _ambiguity(self, call: PendingCall, obstacle: str, timeout_s: float) -> AmbiguousReply:
         reply, indexes = call.columns
@@ -261,18 +292,37 @@ class PendingCalls:
 
     def fail(self, request: str, row: PlainRow, error: Exception) -> None:
         """Raise the error in all callers whose request is this row of `request`, which this node has set aside."""
-        for call in self.in_flight():
-            if call.request == request and call.row == row:
-                call.is_unsent = True
-                call.fail(error)
+        for call in self._calls_of(request, row):
+            call.is_unsent = True
+            call.fail(error)
 
     def has_sent(self, request: str, row: PlainRow) -> bool:
         """Return whether a row is the request of a call in flight."""
-        return any(call.request == request and call.row == row for call in self.in_flight())
+        return bool(self._calls_of(request, row))
+
+    def _calls_of(self, request: str, row: PlainRow) -> list[PendingCall]:
+        """Return the calls in flight whose request is this row."""
+        calls = []
+        for (name, _), (columns, positions) in self._correlations.items():
+            if name == request and len(row) > max(positions):  # A dead letter needn't fit its collection.
+                with suppress(TypeError):  # Nor need it be hashable.
+                    line = self.lines.index.get((columns, tuple([row[i] for i in positions])))
+                    calls += [call for call in (line.sent if line else ()) if call.request == request and call.row == row]
+        return [call for call in calls if not call.is_held]
 
     def in_flight(self) -> list[PendingCall]:
         """Return the calls whose requests may have run."""
         return [call for line in self.lines.all() for call in line.sent if not call.is_held]
+
+    def _is_in_flight(self, call: PendingCall) -> bool:
+        line = self.lines.index.get((call.columns, call.values))
+        return line is not None and call in line.sent and not call.is_held
+
+    def find_in_flight(self, key_of: Callable[[PendingCall], Hashable], key: Hashable) -> list[PendingCall]:
+        """Return the calls whose requests may have run, and for which `key_of` returns `key`."""
+        if key_of not in self._indexes:
+            self._indexes[key_of] = CallIndex(key_of, self._unanswered)
+        return list(filter(self._is_in_flight, self._indexes[key_of].find(key)))
 
     def close(self, error: Exception) -> None:
         """Raise the error in all callers that still wait."""

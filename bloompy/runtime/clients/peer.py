@@ -14,7 +14,7 @@ from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import NodeStopped, UsageError, WireError
 from bloompy.language.ir.program import Collection, Program
 from bloompy.runtime.asyncio_clock import LoopClock
-from bloompy.runtime.calls.busy_notices import BusyNotice
+from bloompy.runtime.calls.busy_notices import BusyNotice, Withdrawal
 from bloompy.runtime.calls.call_notices import CallNotices, UnsentReply
 from bloompy.runtime.calls.outbox import Outbox
 from bloompy.runtime.calls.pending_call import PendingCall
@@ -23,9 +23,10 @@ from bloompy.runtime.calls.reply_verdicts import OwnVerdicts
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.explainer.observer_protocol import ANSWER, IntrospectionReceiver
 from bloompy.runtime.explainer.observer_protocol import PROGRAM as QUESTIONS
-from bloompy.runtime.groups.call_channels import CALL_CHANNELS
+from bloompy.runtime.groups.call_channels import CALL_CHANNELS, UNSENT
 from bloompy.runtime.machine import current_machine
 from bloompy.runtime.observing.activity import client_answer
+from bloompy.runtime.transports.addresses import owner_of
 from bloompy.runtime.transports.frame_codec import FrameCodec
 from bloompy.runtime.transports.greeting import Greeting
 from bloompy.schema import parse_schema
@@ -126,6 +127,11 @@ class ProtocolPeer:
         schema = self._calls.collection(channel).schema
         outbox.add(channel, [schema.check(channel, row) for row in rows])
         self._flush_soon()
+
+    def withdraw(self, server: str, withdrawal: Withdrawal) -> None:
+        """Tell a busy server at once that it needn't run some requests."""
+        if not owner_of(self.address):  # A server takes no notices from a user.
+            self._running().transmit({server: {UNSENT: [withdrawal.as_row(server)]}})
 
     def _begin_call(self, call: PendingCall) -> None:
         self._running().add_call(call)

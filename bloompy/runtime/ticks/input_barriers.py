@@ -9,7 +9,7 @@ from operator import itemgetter
 from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.runtime.ticks.mailbox import Mailbox
 
-_MAX_WAITING = 10_000
+MAX_WAITING_BARRIERS = 10_000
 """At most this many functions wait. A caller repeats a probe that gets no answer."""
 
 
@@ -27,7 +27,7 @@ class InputBarriers:
 
     def add(self, callback: Callable[[], None]) -> None:
         """Let a function wait behind all input that the node has by now."""
-        if len(self.waiting) < _MAX_WAITING:
+        if len(self.waiting) < MAX_WAITING_BARRIERS:
             self.waiting.append((self._end_of_input(), callback))
 
     def call_due(self) -> None:
@@ -36,6 +36,11 @@ class InputBarriers:
         del self.waiting[: len(due)]
         for _, callback in due:
             callback()
+
+    def remove_all(self) -> list[Callable[[], None]]:
+        """Remove and return all functions, because their input has left the queue without a tick."""
+        waiting, self.waiting = self.waiting, []
+        return [callback for _, callback in waiting]
 
     def move_to_end(self) -> None:
         """Let all functions wait behind the input that the node has by now. A full disk has changed the order of that input."""

@@ -10,6 +10,7 @@ To the rules, all this looks like a network that delays, reorders and loses mess
 from __future__ import annotations
 
 from collections import OrderedDict
+from collections.abc import Iterable
 from math import inf
 from operator import itemgetter
 from typing import NamedTuple
@@ -18,8 +19,9 @@ from bloompy.base.admission import Admission
 from bloompy.base.limits import Limits
 from bloompy.engine.machine import Machine
 from bloompy.errors import StoreError
-from bloompy.runtime.calls.busy_notices import BUSY_S, BusyNotice
+from bloompy.runtime.calls.busy_notices import BUSY_S, BusyNotice, Withdrawal
 from bloompy.runtime.calls.outbox import Outbox
+from bloompy.runtime.calls.overload_policy import FEW_REQUESTS
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.groups.call_channels import UNSENT
 from bloompy.runtime.interfaces import Clock
@@ -32,8 +34,6 @@ _QUEUE_BYTES = 64_000_000
 """The queue is full at this size, or with a third of `Limits.mailbox_rows`."""
 _OPEN_BYTES = 16_000_000
 """The rules get fewer large requests, so that those have about this size together."""
-_FEW_REQUESTS = 4
-"""A session may have this many requests even in a full queue, until that has twice its limit."""
 _STUCK_S = 1.0
 """If the open requests leave no room for this long, they may be waiting for a lock. They then no longer count."""
 _MAX_STUCK = 5_000
@@ -80,6 +80,7 @@ class RequestQueue:
         schemas = machine.program.schemas
         columns = ("client", admission.session, admission.number)
         self._identity_of = {channel: itemgetter(*(schemas[channel].index[name] for name in columns)) for channel in self.channels}
+        self._acked_in = {channel: schemas[channel].index.get("acked") for channel in self.channels}
         self._open_in = [table for table in admission.open_in if table in schemas]  # A subclass may have another log.
         self._limit = admission.limit if isinstance(admission.limit, int) else admission.limit(machine.environment.parameters)
         self._small_bytes = _OPEN_BYTES // self._limit
@@ -155,15 +156,18 @@ class RequestQueue:
             self._had_room_at = now
             self._fed_until = self._mailbox.taken + self._mailbox.size
         identity_of = self._identity_of[channel]
+        acked_in = self._acked_in[channel]
         refused_by_sender: dict[Sender, list[int]] = {}
         for row in rows:
             client, session, number = identity_of(row)
             sender = (client, session)
             refused = refused_by_sender.setdefault(sender, [])
+            if acked_in is not None:
+                self._drop_abandoned(sender, row[acked_in])
             lane = self._lanes.get(sender) or OrderedDict()
             if number in lane:
                 continue
-            factor = 2 if len(lane) < _FEW_REQUESTS else 1
+            factor = 2 if len(lane) < FEW_REQUESTS else 1  # A modest session gets in even if the queue is full.
             if self.size >= factor * self._max_size or self._size_bytes >= factor * _QUEUE_BYTES:
                 refused.append(number)
                 continue
@@ -174,6 +178,17 @@ class RequestQueue:
         for sender, refused in refused_by_sender.items():
             if refused or sender not in self._notified:
                 self._notify(sender, refused)
+
+    def take_withdrawals(self, withdrawals: Iterable[Withdrawal]) -> None:
+        """Drop the requests that a client has given up. Nobody else knows the random name of its session."""
+        for withdrawal in withdrawals:
+            for sender in [(client, session) for client, session in self._lanes if session == withdrawal.session]:
+                self._drop_abandoned(sender, withdrawal.acked)
+
+    def _drop_abandoned(self, sender: Sender, acked: int) -> None:
+        """Drop the oldest requests of a session if its client no longer waits for any number below `acked`."""
+        while sender in self._lanes and next(iter(self._lanes[sender])) < acked:
+            self._remove_oldest(sender)
 
     def _remove_oldest(self, sender: Sender) -> int:
         """Remove the oldest request of a session, and return its number."""

@@ -214,3 +214,8 @@ def _source_address(ip_addresses: list[str], port: int) -> str:
         with suppress(OSError):
             return source_towards(ip_address)
     return source_towards(ip_addresses[-1])
+
+
+def address_of_peer(peer: str) -> str:
+    """Return the address in the name of a peer. TCP adds the remote end of its socket, which changes if the peer connects again."""
+    return peer.partition(" (")[0]

@@ -2,22 +2,29 @@
 
 A member has one `Input` under way at a time. It numbers that input, and offers it to each new leader until an entry names the number.
 So each input takes effect once, and in order.
+
+If the waiting messages would keep the leader busy for long, an input gets a share of each sender's (`overload_policy.py` in
+`bloompy.runtime.calls`). Calls that have waited too long go back to their clients, which send them again only if the callers still wait.
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+from math import inf
 from typing import NamedTuple
 
 import msgspec
-from attrs import Factory, define
+from attrs import Factory, define, evolve
 
 from bloompy.engine.input_checks import StagedRow
 from bloompy.errors import TransportError, WireError
+from bloompy.runtime.calls.overload_policy import BACKLOG_S, FEW_REQUESTS, FEW_WAITING
 from bloompy.runtime.groups.routing_channels import Ticket
 from bloompy.schema import PlainRow
-from bloompy_paxos.replication.leading.queued_calls import INPUT_CALLS, QueuedCalls
+from bloompy_paxos.replication.leading.input_costs import InputCosts
+from bloompy_paxos.replication.leading.queued_calls import FULL_S, INPUT_CALLS, QueuedCalls
 from bloompy_paxos.replication.state.entries import Session, encode
 from bloompy_paxos.replication.state.row_codecs import RowCodecs, Rows
 
@@ -110,6 +117,9 @@ class Item:
         inserted_rows: how many rows a caller has inserted or deleted here, and takes for done.
         on_taken: functions to call when the group has committed these parts, before any of their results.
         calls: how many of the rows are the requests of calls.
+        messages: how many of the rows have come from other nodes, by channel.
+        sender: the address of such a node, or "" for the callers in this process.
+        arrived_at: when the oldest of the parts has arrived, by the member's clock.
     """
 
     parts: list[Part | Arrival] = Factory(list)
@@ -117,6 +127,22 @@ class Item:
     inserted_rows: int = 0
     on_taken: list[Callable[[], None]] = Factory(list)
     calls: int = 0
+    messages: dict[str, int] = Factory(dict)
+    sender: str = ""
+    arrived_at: float = inf
+
+    def split(self, count: int, codecs: RowCodecs) -> tuple[Item, Item]:
+        """Return an item with the first of these messages, and one with the others."""
+        [part] = self.parts
+        arrival = part if isinstance(part, Arrival) else Arrival(part.rows.collection, codecs.decode(part.rows), part.client, part.ticket)
+        positions = range(len(arrival.rows))
+        first_bytes = self.size_bytes * count // len(positions)
+
+        def item_with(kept: range, size_bytes: int) -> Item:
+            calls = len(kept) if self.calls else 0
+            return evolve(self, parts=[arrival.only(kept)], size_bytes=size_bytes, calls=calls, messages={arrival.channel: len(kept)})
+
+        return item_with(positions[:count], first_bytes), item_with(positions[count:], self.size_bytes - first_bytes)
 
 
 class InputQueue:
@@ -126,15 +152,23 @@ class InputQueue:
         codecs: encodes rows.
         frame_bytes: the size limit of a frame between the members.
         clock: returns the member's time.
+        costs: says how long the ticks for messages take.
 
     Attributes:
         size_bytes: the size of all waiting items.
         latest: the item that was added last.
         calls: the calls that wait here, or in the input that is under way.
+        is_overloaded: whether one of the last two calls of `take` has found too much work for one input. The second takes the rest.
+        on_busy: gets a client, the numbers of its calls that were waiting then, and those of them that the queue has dropped.
     """
 
-    def __init__(self, codecs: RowCodecs, frame_bytes: int, clock: Callable[[], float]) -> None:
+    def __init__(self, codecs: RowCodecs, frame_bytes: int, clock: Callable[[], float], costs: InputCosts) -> None:
         self.calls = QueuedCalls(clock)
+        self.is_overloaded = False
+        self._had_backlog = False
+        self.on_busy: Callable[[str, list[int], list[int]], None] = lambda client, waiting, dropped: None
+        self._clock = clock
+        self._costs = costs
         self.size_bytes = 0
         self.latest = Item()
         self._codecs = codecs
@@ -180,7 +214,7 @@ class InputQueue:
         self._check_room()
         self._add(Item(on_taken=[on_taken]))
 
-    def add_messages(self, arrival: Arrival, size_bytes: int | None) -> Iterable[tuple[Arrival, WireError]]:
+    def add_messages(self, arrival: Arrival, size_bytes: int | None, sender: str) -> Iterable[tuple[Arrival, WireError]]:
         """Add rows that have come in a frame of this size, or without one. Return each row that is too large, or cannot be encoded.
 
         Raises:
@@ -194,13 +228,13 @@ class InputQueue:
         if arrival.ticket is not None and len(arrival.rows) > INPUT_CALLS:
             positions = range(len(arrival.rows))
             pieces = (arrival.only(positions[first : first + INPUT_CALLS]) for first in positions[::INPUT_CALLS])
-            return [unfit for piece in pieces for unfit in self._add_encoded(piece)]
+            return [unfit for piece in pieces for unfit in self._add_encoded(piece, sender)]
         if size_bytes is None or size_bytes > self._input_bytes:
-            return list(self._add_encoded(arrival))
-        self._add_part(arrival, size_bytes)
+            return list(self._add_encoded(arrival, sender))
+        self._add_part(arrival, size_bytes, sender, {arrival.channel: len(arrival.rows)})
         return ()
 
-    def _add_encoded(self, arrival: Arrival) -> Iterator[tuple[Arrival, WireError]]:
+    def _add_encoded(self, arrival: Arrival, sender: str) -> Iterator[tuple[Arrival, WireError]]:
         count = len(arrival.rows)
         try:
             part = arrival.encoded(self._codecs)
@@ -211,16 +245,15 @@ class InputQueue:
                 yield arrival, error
                 return
             for half in (range(count // 2), range(count // 2, count)):
-                yield from self._add_encoded(arrival.only(half))
+                yield from self._add_encoded(arrival.only(half), sender)
         else:
-            self._add_part(part, size_bytes)
+            self._add_part(part, size_bytes, sender, {arrival.channel: count})
 
-    def _add_part(self, part: Part | Arrival, size_bytes: int) -> None:
-        item = Item([part], size_bytes)
+    def _add_part(self, part: Part | Arrival, size_bytes: int, sender: str, messages: dict[str, int]) -> None:
+        item = Item([part], size_bytes, messages=messages, sender=sender)
         if part.ticket is not None:
             self.calls.add(part.client, part.ticket)
             item.calls = len(part.ticket.numbers)
-            item.on_taken.append(self.calls.remove_oldest)
         self._add(item)
 
     def _without_waiting_copies(self, arrival: Arrival, ticket: Ticket) -> Arrival:
@@ -236,6 +269,7 @@ class InputQueue:
     def _add(self, item: Item, must_park: bool = False) -> None:
         item.size_bytes += _ITEM_BYTES
         self.size_bytes += item.size_bytes
+        item.arrived_at = self._clock()
         self.latest = item
         (self._parked if must_park else self._items).append(item)
 
@@ -244,18 +278,109 @@ class InputQueue:
         self._items += self._parked
         self._parked = []
 
+    @property
+    def waiting_since(self) -> float:
+        """When the oldest waiting item has arrived, or infinity if there is none."""
+        return min((item.arrived_at for item in self._items), default=inf)
+
     def take(self) -> Item:
-        """Remove the oldest items, as many as fit into one input, and return them as one."""
+        """Remove the next items, as many as fit into one input, and return them as one."""
+        has_backlog = self._has_backlog()
+        self.is_overloaded = has_backlog or self._had_backlog
+        self._had_backlog = has_backlog
+        items = self._choose_in_turn() if has_backlog else self._items
         taken = Item()
-        while self._items and (not taken.parts or taken.size_bytes + self._items[0].size_bytes <= self._input_bytes):
-            if taken.calls + self._items[0].calls > INPUT_CALLS:
+        while items and (not taken.parts or taken.size_bytes + items[0].size_bytes <= self._input_bytes):
+            if taken.calls + items[0].calls > INPUT_CALLS:
                 break
-            item = self._items.popleft()
+            item = items.popleft()
             taken.calls += item.calls
             taken.parts += item.parts
             taken.size_bytes += item.size_bytes
             taken.inserted_rows += item.inserted_rows
             taken.on_taken += item.on_taken
+            if item.arrived_at < taken.arrived_at:
+                taken.arrived_at = item.arrived_at
+            for channel, count in item.messages.items():
+                taken.messages[channel] = taken.messages.get(channel, 0) + count
+            if item.calls:
+                taken.on_taken.append(partial(self.calls.remove, *_client_and_ticket(item)))
+        if has_backlog:
+            self._items.extendleft(reversed(items))
         self.size_bytes -= taken.size_bytes
         self._repeats.clear()
         return taken
+
+    # -- overload
+
+    def _work_s(self, item: Item) -> float:
+        return self._costs.work_s(item.messages)
+
+    def _has_backlog(self) -> bool:
+        rows = 0
+        for item in self._items:
+            for count in item.messages.values():
+                rows += count
+            if rows > FEW_WAITING:
+                return sum(map(self._work_s, self._items)) > BACKLOG_S
+        return False
+
+    def _choose_in_turn(self) -> deque[Item]:
+        """Remove and return about `BACKLOG_S` of work, of which each sender gets an equal share. Each sender's items keep their order."""
+        items = self._without_old_calls()
+        # A barrier has no parts, and waits for all earlier items.
+        barriers = next((position for position, item in enumerate(items) if item.parts), len(items))
+        chosen = deque(items[:barriers])
+        remaining = dict(enumerate(items[barriers:]))
+        positions: dict[str, list[int]] = {}
+        demand_s: dict[str, float] = {}
+        for position, item in remaining.items():
+            if item.parts:
+                positions.setdefault(item.sender, []).append(position)
+                demand_s[item.sender] = demand_s.get(item.sender, 0.0) + self._work_s(item)
+        left_s = BACKLOG_S
+        # The modest senders come first, so that the others get what those leave of their shares.
+        for served, sender in enumerate(sorted(positions, key=demand_s.__getitem__)):
+            share_s = max(left_s, 0.0) / (len(positions) - served)
+            left_s -= share_s
+            for position in positions[sender]:
+                item = remaining[position]
+                rows = sum(item.messages.values())
+                if (work_s := self._work_s(item)) > share_s and (count := int(rows * share_s / work_s) + 1) < rows:
+                    item, remaining[position] = item.split(count, self._codecs)
+                else:
+                    del remaining[position]
+                chosen.append(item)
+                share_s -= self._work_s(item)
+                if share_s < 0 or position in remaining:
+                    break
+            left_s += share_s
+        self._items = deque(remaining.values())
+        return chosen
+
+    def _without_old_calls(self) -> list[Item]:
+        """Return the items, apart from the calls that have waited for `FULL_S`. Tell the clients that the member is busy."""
+        oldest_kept = self._clock() - FULL_S
+        items = []
+        numbers_by_client: dict[str, tuple[list[int], list[int]]] = {}
+        for item in self._items:
+            if item.calls:
+                client, ticket = _client_and_ticket(item)
+                waiting, dropped = numbers_by_client.setdefault(client, ([], []))
+                waiting += ticket.numbers
+                if item.arrived_at < oldest_kept:
+                    dropped += ticket.numbers
+                    self.calls.remove(client, ticket)
+                    self.size_bytes -= item.size_bytes
+                    continue
+            items.append(item)
+        for client, (waiting, dropped) in numbers_by_client.items():
+            if dropped or len(waiting) > FEW_REQUESTS:
+                self.on_busy(client, waiting, dropped)
+        return items
+
+
+def _client_and_ticket(item: Item) -> tuple[str, Ticket]:
+    [part] = item.parts
+    assert part.ticket is not None
+    return part.client, part.ticket

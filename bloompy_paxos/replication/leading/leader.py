@@ -148,13 +148,14 @@ class Leader(InputTicks):
 
     # -- an entry
 
-    def propose(self, reading: float, inputs: Sequence[Input], opens: bool = False, seals: bool = False) -> Proposal:
+    def propose(self, reading: float, inputs: Sequence[Input], opens: bool = False, seals: bool = False, waited_s: float = 0.0) -> Proposal:
         """Run the ticks for some input, and return their entry.
 
         Args:
             reading: the time by this replica's clock.
             inputs: at most one new input of each member.
             opens, seals: whether to open a sealed group before that input, and whether to seal the group after it.
+            waited_s: for how long the oldest input of an overloaded leader has been waiting. The rows that were due since then stay.
 
         Raises:
             Exception: a tick has failed without any input. That ends a single node, too.
@@ -168,6 +169,7 @@ class Leader(InputTicks):
                 self._turn_away(given)
             return proposal
         self._begin(self.clock.now(reading, progress.ticks.now))
+        self.machine.timetable.input_waits_since = self.now - waited_s if waited_s else math.inf
         self._fire_timers()
         for given in inputs:
             self._take(given)

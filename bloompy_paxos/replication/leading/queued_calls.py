@@ -6,10 +6,11 @@ A client with few calls still gets in, so that the burst of another one cannot l
 
 from __future__ import annotations
 
-from collections import Counter, deque
+from collections import Counter, OrderedDict
 from collections.abc import Callable
 from typing import NamedTuple
 
+from bloompy.runtime.calls.overload_policy import FEW_REQUESTS
 from bloompy.runtime.groups.routing_channels import Ticket
 
 INPUT_CALLS = 500
@@ -17,9 +18,8 @@ INPUT_CALLS = 500
 FULL_CALLS = 3_000
 FULL_S = 1.0
 """A crowded member is *full* if it holds `FULL_CALLS`, or if a call has waited this long."""
-FEW_CALLS = 4
 MAX_CALLS = 50_000
-"""A full member still takes `FEW_CALLS` of each client, until it holds this many in all."""
+"""A full member still takes `FEW_REQUESTS` of each client, until it holds this many in all."""
 
 
 class Selection(NamedTuple):
@@ -34,9 +34,8 @@ class QueuedCalls:
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
-        self._calls: set[tuple[int, int]] = set()  # (caller, number)
+        self._calls: OrderedDict[tuple[int, int], float] = OrderedDict()  # the arrival time of each (caller, number), oldest first
         self._counts: Counter[str] = Counter()  # by client
-        self._tickets: deque[tuple[float, str, Ticket]] = deque()  # (arrival time, client, ticket), oldest first
 
     @property
     def is_crowded(self) -> bool:
@@ -46,23 +45,24 @@ class QueuedCalls:
     def select(self, client: str, ticket: Ticket) -> Selection:
         """Decide on the calls that arrive at a crowded member. Copies of calls that it holds are neither taken nor refused."""
         new = [position for position, call in enumerate(zip(ticket.callers, ticket.numbers, strict=True)) if call not in self._calls]
-        oldest_arrival, _, _ = self._tickets[0]
+        oldest_arrival = next(iter(self._calls.values()))
         # Until the queue is full, we take whole frames, because the client would have to repeat the rest.
         if len(self._calls) < FULL_CALLS and self._clock() - oldest_arrival < FULL_S:
             return Selection(new, [])
-        room = max(min(FEW_CALLS - self._counts[client], MAX_CALLS - len(self._calls)), 0)
+        room = max(min(FEW_REQUESTS - self._counts[client], MAX_CALLS - len(self._calls)), 0)
         return Selection(new[:room], [ticket.numbers[position] for position in new[room:]])
 
     def add(self, client: str, ticket: Ticket) -> None:
         """Take note that the calls of a ticket have joined the queue."""
-        self._calls.update(zip(ticket.callers, ticket.numbers, strict=True))
+        now = self._clock()
+        for call in zip(ticket.callers, ticket.numbers, strict=True):
+            self._calls[call] = now
         self._counts[client] += len(ticket.numbers)
-        self._tickets.append((self._clock(), client, ticket))
 
-    def remove_oldest(self) -> None:
-        """Take note that the group has committed the calls of the oldest ticket."""
-        _, client, ticket = self._tickets.popleft()
-        self._calls.difference_update(zip(ticket.callers, ticket.numbers, strict=True))
+    def remove(self, client: str, ticket: Ticket) -> None:
+        """Take note that the group has committed the calls of a ticket, or that the member has dropped them."""
+        for call in zip(ticket.callers, ticket.numbers, strict=True):
+            self._calls.pop(call, None)
         self._counts[client] -= len(ticket.numbers)
         if not self._counts[client]:
             self._counts.pop(client)

@@ -54,7 +54,7 @@ class GroupClient:
 
     def call(self, no: int) -> PendingCall:
         """Begin a call."""
-        call = self._calls.expect("ask", (self._group, "me", no), "told", Future(), self.outbox.add_call)
+        call = self._calls.expect("ask", (self._group, "me", no), "told", Future(), self.outbox.add_call, timeout_s=10)
         call.send(call)
         self.outbox.flush()
         return call

@@ -8,6 +8,9 @@ from bloompy.base.human_readable_text import printable
 from bloompy.errors import AuthenticationError, BloomError, CertificateError, IncompatibleVersion, TransportError, WireError
 from bloompy.runtime.transports.own_account import OtherAccount
 
+TOO_MANY_CONNECTIONS = "the server has too many connections"
+"""The beginning of the reason with which a full server refuses a caller."""
+CONNECTIONS_HINT = "close clients that you do not need, or raise the server's --max-connections (max_connections=) and `ulimit -n`"
 _REFUSED = b"refused"
 _TEXT_BYTES = 480
 _OTHER_ACCOUNT = "account"
