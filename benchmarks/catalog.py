@@ -36,6 +36,7 @@ GUARDS = [
     "many_datanodes",
     "snapshots",
     "overload",
+    "overloaded_services",
     "cliffs",
     "data_path",
     "file_reads",
