@@ -12,6 +12,7 @@ Where to begin:
 - `clients/`: clients, which exchange messages with nodes but run no rules.
 - `calls/`: sends rows to nodes and groups, and finds the reply to each call.
 - `not_running.py`: what callers get from a node, client or cluster that has not started, or has ended.
+- `shown_errors.py`: keeps private values out of the errors that a node logs, shows or sends.
 - `member_gate.py` and `member_start.py`: what the members of a group do differently.
 - `observing/`: how a node collects its own statistics and events, and answers observers such as `bloompy ui`.
 

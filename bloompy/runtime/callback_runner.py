@@ -89,8 +89,7 @@ class CallbackRunner:
         if not is_failure(error):
             raise error
         note_callback_error(error)
-        self._counters.callback_errors += 1
-        _LOG.exception("an on_insert callback raised an error; its tick is committed all the same")
+        self._counters.note_callback_error(error)
 
     async def finish(self) -> None:
         """Wait briefly for the tasks in the running loop, and cancel those that remain. The tasks in another loop go on there."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import time
 from collections import Counter
 from collections.abc import Callable
@@ -10,13 +9,17 @@ from collections.abc import Callable
 from attrs import define, field
 
 from bloompy.base.human_readable_text import printable
+from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors.rule_notes import rule_note
 from bloompy.runtime.observing.tick_rates import Pace
+from bloompy.runtime.shown_errors import ShownErrors
 
-_LOG = logging.getLogger("bloompy.node")
+_LOG = traceback_logger("bloompy.node")
 _LOG_EVERY_S = 1.0
 _WHAT_HAPPENED = {"unreachable": "cannot send to", **dict.fromkeys(("incompatible", "overloaded", "slow"), "no connection with")}
 """How the log line for a rejection begins, by reason. "no connection with" is neutral, because either side may have rejected the other."""
+_ABOUT_ROWS = frozenset({"malformed", "unfit", "forbidden"})
+"""The reasons for a rejection whose error may quote the rejected row."""
 
 
 @define
@@ -39,6 +42,7 @@ class Counters:
             "busy" (too many requests are waiting), "slow" (a handshake has timed out).
         clock: the function that measures the seconds.
         pace: what the node did in each half second of the last minutes.
+        shown: takes the private values of the node's program out of an error.
     """
 
     ticks: int = 0
@@ -55,6 +59,7 @@ class Counters:
     tick_s: float = 0.0
     syncs: int = 0
     sync_s: float = 0.0
+    shown: ShownErrors = field(default=ShownErrors(), repr=False)
 
     def count_tick(self, now: float) -> None:
         """Count a tick that has committed at the time `now`."""
@@ -67,16 +72,23 @@ class Counters:
         self.refused[reason] += 1
         if self._may_log(reason):
             prefix = _WHAT_HAPPENED.get(reason, "rejected a message from")
-            _LOG.warning("%s %r: %s: %s (%d so far)", prefix, peer, reason, printable(str(error)[:500]), self.refused[reason])
+            shown = self.shown(error) if reason in _ABOUT_ROWS else error
+            _LOG.warning("%s %r: %s: %s (%d so far)", prefix, peer, reason, printable(str(shown)[:500]), self.refused[reason])
 
     def set_aside(self, channel: str, error: Exception) -> None:
         """Count and log a dead letter."""
         self.dead_letters += 1
         if self._may_log(channel):
-            description = f"{type(error).__name__}: {printable(str(error)[:500])}"
-            if rule := rule_note(error):
+            shown = self.shown(error)
+            description = f"{type(shown).__name__}: {printable(str(shown)[:500])}"
+            if rule := rule_note(shown):
                 description += f", {printable(rule)}"
             _LOG.warning("moved to dead_letter: a row of %r: %s (%d so far)", channel, description, self.dead_letters)
+
+    def note_callback_error(self, error: BaseException) -> None:
+        """Count and log the error of an `on_insert` callback."""
+        self.callback_errors += 1
+        _LOG.error("an on_insert callback raised an error; its tick is committed all the same", exc_info=self.shown(error))
 
     def _may_log(self, topic: str) -> bool:
         """Return whether a line about this topic may be logged now. The limit is one per second, so that no peer can flood the log."""

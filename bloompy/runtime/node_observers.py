@@ -8,6 +8,7 @@ import os
 from bloompy.base.limits import Limits
 from bloompy.base.throttled_failure_log import only_watches
 from bloompy.errors import InvariantViolation
+from bloompy.errors.private_values import WITHHELD
 from bloompy.program import Bloom, machine_of
 from bloompy.runtime.asyncio_clock import LoopClock
 from bloompy.runtime.counters import Counters
@@ -90,7 +91,10 @@ class NodeObservers:
 
     def log_violation(self, violation: InvariantViolation) -> None:
         """Log a violation that does not undo its tick, and raise an alarm."""
-        _LOG.error("%s", violation)
+        if self._counters.shown.hides_values:
+            _LOG.error("the invariant %s is violated; %s", violation.rule, WITHHELD)
+        else:
+            _LOG.error("%s", violation)
         if self.alarms is not None:
             self.alarms.failed(violation)
 

@@ -92,6 +92,8 @@ def private(*, default: Any = _NO_DEFAULT) -> Any:
       guesses against them.
     - The recorder also hashes the values that rules compare with a private value, or compute it from. It hides the texts of errors and
       the rows in `dead_letter`, since they may quote any value.
+    - For the same reason, a node's log, its pages and its remote callers get only the type of an error and the rule that raised it.
+      So does the code that started a node which fails. You can read the full text in `dead_letter`, or in a simulation.
     - A rule cannot be replayed if it computes with a private value, orders by it, or compares it with a constant.
     - These stay visible: `None`, empty values, the lengths of tuples, which rows exist, and the addresses that the node talks to.
     """

@@ -20,6 +20,7 @@ from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
 from bloompy.engine.supervisor_protocol import Amendment
 from bloompy.errors import BloomError, StoreError
+from bloompy.errors.private_values import WITHHELD
 from bloompy.language.analysis.private_data_flow import user_declares_private
 from bloompy.language.analysis.rule_authors import is_users_rule
 from bloompy.language.ir.nodes import Collection
@@ -116,7 +117,7 @@ class JobTrackerSupervisor:
         """Return an error as its client sees it. Recordings keep this text, so it must not quote private values."""
         message = error.message if isinstance(error, BloomError) else str(error)
         if self._has_secrets:
-            message = "the JobTracker's log has the details"
+            message = WITHHELD
         places = [f", {note}" for note in getattr(error, "__notes__", ()) if note.startswith("in rule ")]
         return printable(f"{type(error).__name__}: {message:.2000}{''.join(places[:1])}")
 

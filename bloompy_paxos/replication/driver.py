@@ -28,6 +28,7 @@ from bloompy.errors import (
     UsageError,
     WireError,
 )
+from bloompy.errors.private_values import WITHHELD
 from bloompy.language.ir.nodes import Collection
 from bloompy.runtime.calls.overload_policy import FEW_REQUESTS
 from bloompy.runtime.calls.pending_call import PendingCall, ReplyFuture
@@ -276,7 +277,7 @@ class ReplicaDriver(Driver):
         try:
             for unfit, error in self._replica.queue.add_messages(arrival, size_bytes, address_of_peer(peer)):
                 self.refuse(peer, "unfit", error)
-                self._refuse_calls(unfit, FAILED, error.message)
+                self._refuse_calls(unfit, FAILED, WITHHELD if self.counters.shown.hides_values else error.message)
         except TransportError as error:
             self.refuse(peer, "overloaded", error)
 
@@ -508,7 +509,7 @@ class ReplicaDriver(Driver):
             self._send_large_replies(client, channel, replies[len(replies) // 2 :])
         else:
             self.counters.set_aside(channel, error)
-            self._send_receipt(client, FAILED, f"{UNSENDABLE_REPLY}: {error!s:.2000}", numbers)
+            self._send_receipt(client, FAILED, f"{UNSENDABLE_REPLY}: {self.counters.shown(error)!s:.2000}", numbers)
 
     def _send_receipt(self, client: str, outcome: str, detail: str, numbers: list[int]) -> None:
         self.outbox.forward(client, RECEIPT, [self._receipt(client, outcome, detail, numbers)])

@@ -7,6 +7,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from attrs import frozen
 
+from bloompy.runtime.shown_errors import ShownErrors
+
 _ADDRESS = re.compile(r"(?:\[[\w:.%]+\]|[\w.-]+):\d{1,5}\b")
 _MAX_LISTED = 5
 """A sentence lists at most this many addresses that have the same problem."""
@@ -37,7 +39,7 @@ class Health:
 HEALTHY = Health()
 
 
-def run_checks(checks: Iterable[Callable[[], Health]]) -> Health:
+def run_checks(checks: Iterable[Callable[[], Health]], shown: ShownErrors) -> Health:
     """Run health checks, and return the first unhealthy result. A check that raises counts as unhealthy.
 
     If all checks pass, return a healthy result that joins all their remarks.
@@ -49,7 +51,7 @@ def run_checks(checks: Iterable[Callable[[], Health]]) -> Health:
             if not health.healthy:
                 return health
         except Exception as error:  # a check may be a user's function, and must not end the node
-            return Health(False, f"its health check raised {type(error).__name__}", str(error)[:500])
+            return Health(False, f"its health check raised {type(error).__name__}", str(shown(error))[:500])
         if health.why and health.why not in remarks:
             remarks.append(health.why)
     return Health(True, "; ".join(remarks))

@@ -15,6 +15,7 @@ from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UsageError
 from bloompy.runtime.observing.health import Health, run_checks
 from bloompy.runtime.observing.lengthened_timeouts import LengthenedTimeouts
+from bloompy.runtime.shown_errors import ShownErrors
 
 LONGEST_NAME = 64
 
@@ -57,6 +58,7 @@ class ServerInfo:
         heartbeat: the id of the node's thread, and the monotonic time at which that thread was last responsive; None until the node runs.
         group_layout: the first members of each partition, if the server is in a group.
         lengthened_timeouts: the timeouts that the server has lengthened because of stalls.
+        shown: takes the private values of the server's program out of the error of a check.
     """
 
     name: str = field(default="", converter=checked_name)
@@ -74,6 +76,7 @@ class ServerInfo:
     disk_fault: Callable[[], str] = str
     group_layout: tuple[tuple[str, ...], ...] = ()
     lengthened_timeouts: LengthenedTimeouts = field(factory=LengthenedTimeouts, init=False)
+    shown: ShownErrors = field(factory=ShownErrors)
 
     def called(self, program: type, address: str) -> str:
         """Return the name that pages and recordings show for the server: its given name, or else a `default_name`."""
@@ -89,7 +92,7 @@ class ServerInfo:
             return Health(False, f"{shortage}, so it stores no new data")
         if fault := self.disk_fault():
             return Health(False, f"it cannot write to its disk ({fault})")
-        return run_checks(tuple(self.checks))
+        return run_checks(tuple(self.checks), self.shown)
 
     def keeps(self, store: Any, address: str = "") -> None:
         """Set `identity`, `data_bytes`, `shortage` and `disk_fault` from the server's store. Do nothing unless the store is a file.

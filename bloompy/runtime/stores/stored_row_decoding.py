@@ -8,8 +8,10 @@ from struct import Struct
 from bloompy.base.human_readable_text import counted
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import StoreError, WireError
+from bloompy.errors.private_values import WITHHELD, summarized
 from bloompy.runtime.stores.change_codec import Stored
 from bloompy.runtime.transports.row_codec import RowCodec
+from bloompy.schema import Schema
 
 _LOG = logging.getLogger("bloompy.store")
 
@@ -38,7 +40,7 @@ def checked_rows(path: str, codec: RowCodec, stored: Stored) -> list[PlainRow]:
     rows = [checked_row(path, codec, row) for _, row, _ in stored]
     if faults:
         text = "%s: %r has %s that a tick could not commit today. They are read as they were written. The first: %s"
-        _LOG.warning(text, path, codec.name, counted(len(faults), "row"), faults[0])
+        _LOG.warning(text, path, codec.name, counted(len(faults), "row"), for_log(codec.schema, str(faults[0])))
     return rows
 
 
@@ -53,8 +55,14 @@ def checked_row(path: str, codec: RowCodec, data: bytes) -> PlainRow:
     if len(rows) != 1:
         fault = faults[0] if faults else "no row"
         hint = fault.hint if isinstance(fault, WireError) and fault.hint else f"its columns are {codec.schema}"
-        raise StoreError(f"{path}: a row of {codec.name!r} does not fit the program: {fault}", hint=hint)
+        problem = f"{path}: a row of {codec.name!r} does not fit the program"
+        raise summarized(StoreError(f"{problem}: {fault}", hint=hint), problem)
     return rows[0]
+
+
+def for_log(schema: Schema, text: str) -> str:
+    """Return a text that quotes a row of a table, or a replacement if the table has a private column."""
+    return WITHHELD if any(column.private for column in schema.columns) else text
 
 
 _ARRAY = Struct(">BI")

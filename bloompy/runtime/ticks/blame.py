@@ -26,7 +26,9 @@ from bloompy.engine.machine import Machine
 from bloompy.engine.rows.next_state_errors import is_from_next_state
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import IncompatibleVersion, StoreError
+from bloompy.errors.private_values import WITHHELD
 from bloompy.language.ir.nodes import Program
+from bloompy.runtime.shown_errors import ShownErrors
 
 BLAMED_WORK = "blamed_work"
 BLAMED_MESSAGE = "blamed_message"
@@ -43,10 +45,8 @@ def error_text(error: BaseException, machine: Machine) -> str:
 
     Log entries and recordings keep this text. So if the user's class has private values, it names only the type of the error.
     """
-    from bloompy.language.analysis.private_data_flow import user_declares_private  # imported late, because most nodes never fail a request
-
-    if user_declares_private(machine.program, machine.program_class):
-        return f"{type(error).__name__}: the server's log has the details"
+    if ShownErrors.of(machine).hides_values:
+        return f"{type(error).__name__}: {WITHHELD}"
     try:
         message = str(error)
     except Exception:  # The user's class of errors may have a mistake, too.

@@ -127,9 +127,8 @@ class TickResults:
         """Call the `on_insert` callbacks for the new rows of a tick, and log the first error."""
         try:
             self._listeners.notify(tick, self.run_callback)
-        except Exception:  # A user's callback may raise anything, and must not end the node.
-            self._counters.callback_errors += 1
-            _LOG.exception("an on_insert callback raised an error; its tick is committed all the same")
+        except Exception as error:  # A user's callback may raise anything, and must not end the node.
+            self._counters.note_callback_error(error)
 
     def show(self, rows: list[PlainRow]) -> None:
         """Print the rows that a tick has sent to a `stdio` collection."""
@@ -137,4 +136,4 @@ class TickResults:
             for row in rows:
                 print(row[0], flush=True)
         except (OSError, ValueError) as error:  # the pipe was closed, or the terminal cannot encode the characters
-            _LOG.warning("not printed: %s", error)
+            _LOG.warning("not printed: %s", self._counters.shown.of_any_cause(error))

@@ -17,6 +17,7 @@ import msgspec
 from msgspec.msgpack import Decoder
 
 from bloompy.errors import BloomError, WireError
+from bloompy.errors.private_values import summarized
 from bloompy.language.ir.program import Program
 from bloompy.runtime.groups.routing_channels import ROUTING_CHANNELS
 from bloompy.runtime.interfaces import Letters, Refuse, Unsendable
@@ -173,6 +174,7 @@ class FrameCodec:
                     hint="send it in parts, raise the frame limit on both sides, or take TCP instead of UDP",
                 )
             error.is_too_large = is_too_large
+            summarized(error, error.message if is_too_large else f"a row of {channel!r} cannot be sent")
             unsendable(channel, rows[0], error)
             return
         middle = len(rows) // 2
@@ -301,7 +303,7 @@ def _unfit(codec: RowCodec, text: str, error: Exception) -> Exception:
     # show.
     sent = declared if text.startswith(CHECKSUM) else column_names.names_in(text[:SHOWN_CHARACTERS], codec.schema.width)
     message = f"channel {codec.name!r}: {both_declarations(sent, declared)}: {_message_of(error)}"
-    return WireError(message, hint=f"the receiver's columns are {codec.schema}")
+    return summarized(WireError(message, hint=f"the receiver's columns are {codec.schema}"), f"a row of {codec.name!r} does not fit")
 
 
 def _message_of(error: Exception) -> str:

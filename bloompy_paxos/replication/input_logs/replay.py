@@ -19,6 +19,7 @@ from bloompy.engine.timers import PeriodicTimer
 from bloompy.errors import GroupMismatch, WireError
 from bloompy.runtime.groups.membership import Membership
 from bloompy.runtime.groups.program_version import ProgramVersion
+from bloompy.runtime.shown_errors import ShownErrors
 from bloompy.runtime.ticks.mailbox import Mailbox
 from bloompy.std.clock_floor import counting_by_one
 from bloompy_paxos.replication.input_logs.formats import InputProgress, LoggedInput, LoggedPart, Open, Seal, decode_logged, pending_in
@@ -231,7 +232,8 @@ class InputReplay(InputTicks):
         self._last_events = batch.events
 
     def _set_aside(self, collection: str, row: PlainRow, error: Exception) -> None:
-        problem = f"a row of {collection!r} in the log of {self._membership.member} makes its tick fail: {printable(f'{error!r:.300}')}"
+        text = printable(f"{ShownErrors.of(self.machine)(error)!r:.300}")
+        problem = f"a row of {collection!r} in the log of {self._membership.member} makes its tick fail: {text}"
         if self._is_adopted:
             raise GroupMismatch(f"{problem}; the rules that wrote the log may have acknowledged it", hint=_SAME_VERSION) from error
         _LOG.warning("%s; if it was no dead letter before, a function has changed, and its effect is lost", problem)

@@ -19,11 +19,13 @@ from bloompy.engine.dead_letter_limits import DeadLetterSizes
 from bloompy.engine.questions import answers
 from bloompy.engine.rows.tick_types import Commit, DurableChanges, Tick, TickBatch
 from bloompy.errors import GroupSealed, WireError
+from bloompy.errors.private_values import WITHHELD
 from bloompy.runtime.calls.reply_verdicts import OwnVerdicts
 from bloompy.runtime.failed_starts import add_stored_row_hint
 from bloompy.runtime.groups.membership import Membership
 from bloompy.runtime.groups.routing_channels import FAILED, SEALED
 from bloompy.runtime.replica_protocol import ReplicaObserver
+from bloompy.runtime.shown_errors import ShownErrors
 from bloompy.runtime.ticks.batch_bisection import DEAD_LETTER_TABLE
 from bloompy.runtime.ticks.mailbox import mailbox_for
 from bloompy.schema import Key, PlainRow
@@ -97,7 +99,8 @@ class Leader(InputTicks):
         assert isinstance(state.tables, MachineTables)
         self.clock = GroupClock(membership.member)
         verdicts = OwnVerdicts(program, self.machine.listeners.watched_collections)
-        self.calls = CallRecords(state, program, verdicts, codecs, keep_s, self.machine.clock)
+        self._shown_error = ShownErrors.of(self.machine)
+        self.calls = CallRecords(state, program, verdicts, codecs, self._shown_error, keep_s, self.machine.clock)
         self.has_started = False
         self._state = state
         self._tables = state.tables
@@ -316,7 +319,8 @@ class Leader(InputTicks):
                 if self.machine.program.by_name[rows.collection].kind != "table":
                     readable.append((rows.collection, decoded))
             except WireError as error:
-                _LOG.warning("%s drops the rows that another version has left in %r: %s", self.machine.member, rows.collection, error)
+                text = "%s drops the rows that another version has left in %r: %s"
+                _LOG.warning(text, self.machine.member, rows.collection, self._shown_error(error))
         return readable
 
     def _send_standing_rows(self, to_itself: bool) -> None:
@@ -393,12 +397,13 @@ class Leader(InputTicks):
     def _reject(self, part: Part | Arrival, outcome: str, error: GroupSealed | WireError) -> None:
         """Tell whoever has given a part that it has no effect. The sender of a plain message is not told."""
         results = self._proposal.results
+        reason = WITHHELD if isinstance(error, WireError) and self._shown_error.hides_values else error.message
         if part.ticket is not None:
             # An earlier copy of a call may have run.
             positions = self.calls.unknown_positions(part.client, part.ticket, results.outcomes)
-            results.outcomes.refuse(part.client, outcome, error.message, [part.ticket.numbers[position] for position in positions])
+            results.outcomes.refuse(part.client, outcome, reason, [part.ticket.numbers[position] for position in positions])
         elif isinstance(part, Part) and part.operation != MESSAGE:
-            _LOG.warning("rows that a member has inserted into %r have no effect: %s", part.rows.collection, error)
+            _LOG.warning("rows that a member has inserted into %r have no effect: %s", part.rows.collection, reason)
             if part.operation == DELETE_KEY:
                 return
             if self._serves_follower:
@@ -455,7 +460,7 @@ class Leader(InputTicks):
                 except WireError as error:
                     if name not in self._unsendable:
                         self._unsendable.add(name)
-                        _LOG.warning("the calls and callbacks of followers miss rows of %r: %s", name, error)
+                        _LOG.warning("the calls and callbacks of followers miss rows of %r: %s", name, self._shown_error(error))
         if shown:
             self._proposal.effects.notices.append(Shown(shown))
 

@@ -22,6 +22,7 @@ from bloompy.engine.rows.frozen_rows import frozen
 from bloompy.engine.rows.tick_types import Tick, TickBatch
 from bloompy.engine.soft_row_expiry import SoftRowLifetimes
 from bloompy.errors import UsageError
+from bloompy.runtime.shown_errors import ShownErrors
 from bloompy.schema import Key, PlainRow
 from bloompy.values.hashing import stable_hash
 from bloompy_paxos.replication.state.catalog import lifetimes_of
@@ -87,7 +88,7 @@ class MachineTables(PlainTables):
         self._soft_tables = {name: lifetimes_of(name) for name in self._tables if self._collections[name].ttl_s is not None}
         self._progress = Progress()
         self._is_warm = False
-        self._view_error: Exception | None = None  # why the current rows have no views
+        self._view_error: BaseException | None = None  # why the current rows have no views
         self._has_warned = False
         self._staged_views: list[str] = []  # those of `TickState` with which the evaluator has been built
         # While the replica leads:
@@ -275,10 +276,10 @@ class MachineTables(PlainTables):
 
     def _give_up_views(self, error: Exception) -> None:
         self.cool_down()
-        self._view_error = error
+        self._view_error = ShownErrors.of(self._machine)(error)
         if not self._has_warned:
             self._has_warned = True
-            text = printable(f"{error!r:.300}")
+            text = printable(f"{self._view_error!r:.300}")
             _LOG.warning("%s keeps its tables, but no longer its views, because a rule has failed: %s", self._machine.member, text)
 
     # -- leading

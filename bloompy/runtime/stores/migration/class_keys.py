@@ -11,10 +11,11 @@ import logging
 from msgspec.msgpack import decode
 
 from bloompy.errors import StoreError
+from bloompy.errors.private_values import summarized
 from bloompy.runtime.stores.canonical_key_bytes import key_bytes, scalar_fields_in
 from bloompy.runtime.stores.change_codec import Stored
 from bloompy.runtime.stores.migration.schema_changes import MIGRATION_HINT
-from bloompy.runtime.stores.stored_row_decoding import checked_rows
+from bloompy.runtime.stores.stored_row_decoding import checked_rows, for_log
 from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.schema import PlainRow, Schema
 from bloompy.values.records import record_class
@@ -44,10 +45,12 @@ def key_repairs(path: str, name: str, schema: Schema, stored: Stored, *, may_hav
         whole_row = _with_private_fields(schema, row, data, stored_key)
         key = key_bytes(name, schema, schema.key_of(whole_row))
         if key in taken_keys and not may_have_twins:
-            message = f"{path}: a class has changed, so that two rows of {name!r} have the key {schema.key_of(row)!r:.200}"
-            raise StoreError(message, hint=MIGRATION_HINT)
+            problem = f"{path}: a class has changed, so that two rows of {name!r} have"
+            error = StoreError(f"{problem} the key {schema.key_of(row)!r:.200}", hint=MIGRATION_HINT)
+            raise summarized(error, f"{problem} the same key")
         if key in taken_keys:
-            _LOG.warning("%s: %r had two rows whose keys are equal in this program, and lost this one: %r", path, name, decode(data)[0])
+            lost = for_log(schema, repr(decode(data)[0]))
+            _LOG.warning("%s: %r had two rows whose keys are equal in this program, and lost this one: %s", path, name, lost)
         else:
             taken_keys.add(key)
             changes[key] = data if whole_row == row else codec.encode((whole_row,))

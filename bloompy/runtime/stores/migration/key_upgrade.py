@@ -14,7 +14,7 @@ from collections.abc import Mapping
 
 from bloompy.runtime.stores.canonical_key_bytes import key_bytes
 from bloompy.runtime.stores.change_codec import Stored
-from bloompy.runtime.stores.stored_row_decoding import checked_row
+from bloompy.runtime.stores.stored_row_decoding import checked_row, for_log
 from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.schema import Schema
 from bloompy.schema.annotations import members
@@ -48,7 +48,8 @@ def rekeyed(path: str, codec: RowCodec, stored: Stored, recovered: Mapping[bytes
     for _, key, row in sorted(changes, key=lambda change: change[0]):
         new_key = _new_key_of_deletion(codec, key) if row is None else _new_key_of_row(path, codec, row)
         if row is not None and (older := latest.get(new_key)) is not None:
-            _LOG.warning("%s: %r had two rows with one key, and lost the older one: %r", path, codec.name, checked_row(path, codec, older))
+            lost = for_log(codec.schema, repr(checked_row(path, codec, older)))
+            _LOG.warning("%s: %r had two rows with one key, and lost the older one: %s", path, codec.name, lost)
         latest[new_key] = row
     old_rows = {key: row for key, row, _ in stored}
     new_rows = {key: row for key, row in latest.items() if row is not None}

@@ -13,6 +13,7 @@ from attrs import frozen
 
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import RowError, SchemaError, StoreError
+from bloompy.errors.private_values import summarized
 from bloompy.runtime.stores.migration.type_parser import stored_schema
 from bloompy.runtime.stores.migration.type_widening import can_hold
 from bloompy.schema import Key, Schema, schema_of
@@ -66,7 +67,8 @@ class SchemaMigration:
         except (RowError, OverflowError) as error:
             reason = getattr(error, "message", str(error))
         message = f"{self.store_name}: {self.name!r} holds {arranged!r:.200}, which does not fit {str(self.new)!r}: {reason}"
-        raise StoreError(message, hint=MIGRATION_HINT)
+        summary = f"{self.store_name}: a row of {self.name!r} does not fit {str(self.new)!r}"
+        raise summarized(StoreError(message, hint=MIGRATION_HINT), summary)
 
 
 def plan_migration(
