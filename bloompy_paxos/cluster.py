@@ -189,7 +189,7 @@ class LocalCluster(RestartableCluster):
         if address in self.addresses and identity_of(directory := self._directory_of(address)) is None and not has_data(directory / STORE):
             raise lost_store(directory, address)
         setup = self._setups.get(address, self._newest_setup).changed(program, parameters)
-        server = self._begin(address, setup)
+        server = self._begin(address, setup, is_deploy=bool(parameters) and not hasattr(setup.program, "deploy"))
         try:
             server.wait_until_listening()
         except BaseException:
@@ -337,8 +337,9 @@ class LocalCluster(RestartableCluster):
     def _directory_of(self, address: str) -> Path:
         return replica_directory(self.directory, address)
 
-    def _begin(self, address: str, setup: _Setup) -> Server:
-        """Launch the replica at this address, without waiting until it listens."""
+    def _begin(self, address: str, setup: _Setup, is_deploy: bool = False) -> Server:
+        """Launch the replica at this address, without waiting until it listens. With `is_deploy`, its params may be new."""
+        parameters = setup.parameters | ({"deploy": True} if is_deploy else {})
         name = self._name_of(address)
         directory = self._directory_of(address)
         # A simulation repeats this start after each crash, even if the disk is then empty. So does the supervisor of a real server.
@@ -347,10 +348,8 @@ class LocalCluster(RestartableCluster):
         program_options = program_arguments(setup.program, setup.parameters) if self._processes else []
         web_options = self._web.options(address, self.addresses) if self._web else []
         return self._launch(
-            lambda: replica_server(
-                directory, address, members, self.secret or None, tls=self._tls, program=setup.program, **setup.parameters
-            ),
-            ["serve", str(directory), *tls_options, *program_options, *web_options],
+            lambda: replica_server(directory, address, members, self.secret or None, tls=self._tls, program=setup.program, **parameters),
+            ["serve", str(directory), *tls_options, *program_options, *web_options, *["--deploy"] * is_deploy],
             directory.name,
             "" if self._processes else name,
             address,

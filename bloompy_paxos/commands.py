@@ -272,6 +272,7 @@ def remove_member(client: Client, address: str) -> None:
 @click.option("--members", "first", metavar="ADDRESSES", help="All initial members, separated by commas. Required at the first start.")
 @click.option("--join", is_flag=True, help="Instead of --members: wait to be added with `bloompy group add`.")
 @click.option("--local", type=click.IntRange(1, 9), metavar="N", help="Start N replicas on this machine, with one process each.")
+@click.option("--deploy", is_flag=True, help="Start although the other replicas have other values for private params, to change these.")
 @program_option("replica", "bloompy_paxos:ReplicatedState")
 @settings_option("Set a parameter, such as election_s=0.3. Use the same value on all replicas.")
 @server_secret_option
@@ -283,6 +284,7 @@ def serve(
     first: str | None,
     join: bool,
     local: int | None,
+    deploy: bool,
     program: type[ReplicatedState] | None,
     settings: dict[str, Any],
     secret: Secret,
@@ -324,6 +326,8 @@ def serve(
         address = None
     if named and (own := address or listen) in named and identity_of(directory) is None:
         _check_is_new(directory, own, named, secret)
+    if deploy:
+        settings |= {"deploy": True}
     node = replica_server(directory, listen, named, secret, address=address, program=program, **settings)
     node.about.name = serving.name
 

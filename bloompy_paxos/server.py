@@ -83,6 +83,7 @@ def replica_server(
             if you restart its replicas with it, one by one.
         **parameters: the params of the program. All replicas need the same values.
             `max_connections` says how many peers may be connected, by default 1,000.
+            `deploy=True` starts the replica although others have other values for private params that don't affect the state.
 
     Raises:
         UsageError: if `listen` or `members` is missing at the first start.
@@ -97,6 +98,7 @@ def replica_server(
     check_listen_type(listen)
     replica_class = replica_class_of(program)
     limits = connection_limits(pop_max_connections(program, parameters))
+    deploy = not hasattr(replica_class, "deploy") and bool(parameters.pop("deploy", False))  # A param of that name has precedence.
     parameters = _completed(replica_class, parameters)
     path = Path(directory)
     identity = identify(path, address or listen, members)
@@ -121,7 +123,7 @@ def replica_server(
 
     store = OwnedStore(path / STORE, replacing(running.address), lambda: running.save(path), check)
     store.check_rows = lambda rows: check_has_classes(adopted_in(rows), replica_class, str(path))
-    node = replica_node(replica, listen=listen, store=store, secret=secret, tls=tls, limits=limits)
+    node = replica_node(replica, listen=listen, store=store, secret=secret, tls=tls, limits=limits, deploy=deploy)
     report_oversized_replies(node, "reply")
     return node
 

@@ -13,6 +13,7 @@ from bloompy.errors import (
     IncompatibleVersion,
     InvariantViolation,
     KeyConflict,
+    MissingRow,
     ParameterError,
     RuleError,
     StoreError,
@@ -81,6 +82,8 @@ def _note_on_rules(error: BaseException) -> str:
     """Return a note like `rule_note` for an error that names its rules only in its message, or "" for any other."""
     if isinstance(error, InvariantViolation):
         return f"in rule {error.rule}"
+    if isinstance(error, MissingRow):
+        return f"in rule {error.span}"
     # A conflicting row may also be "already there", which is no place.
     if isinstance(error, KeyConflict) and (places := [rule for rule in dict.fromkeys(error.rules) if " at " in rule]):
         return f"in rule {' and '.join(places)}"

@@ -5,13 +5,17 @@ from __future__ import annotations
 from collections import ChainMap
 from collections.abc import Mapping
 from types import FunctionType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from bloompy.base.user_code.ownership import Owner, owner_of
 from bloompy.base.user_code.variables import closure_of
 from bloompy.language.compiler.helper_methods import functions_of
 from bloompy.language.compiler.rule_decorators import RuleMethod
 from bloompy.language.declarations import Collection, ModuleDeclaration, Param
+from bloompy.program.class_cache import modules_of
+
+if TYPE_CHECKING:
+    from bloompy.program import Bloom
 
 
 def written_by_user(cls: type) -> list[type]:
@@ -23,6 +27,20 @@ def chosen_defaults(cls: type | None) -> dict[str, Any]:
     """Return the default of each param that the user's classes declare, even if it equals the default that they inherit."""
     classes = written_by_user(cls) if cls else []
     return {name: member.default for base in reversed(classes) for name, member in vars(base).items() if isinstance(member, Param)}
+
+
+def user_params(cls: type[Bloom]) -> dict[str, Param]:
+    """Return the params of the user's classes and modules, by dotted name. One that only gives a param of ours a default is left out."""
+    params = {}
+    for name in chosen_defaults(cls):
+        declared = cls._declared.get(name)
+        if isinstance(declared, Param) and (not inherits_name(cls, name) or is_read_by_user(cls, name)):
+            params[name] = declared
+    for prefix, module in modules_of(cls).items():
+        # A param that gets its value from an outer param counts, and is private or not, under that name.
+        passed = {name for name, value in module.parameters.items() if isinstance(value, Param)}
+        params |= {f"{prefix}.{name}": declared for name, declared in user_params(module.program).items() if name not in passed}
+    return params
 
 
 def unless_chosen(values: Mapping[str, Any], cls: type | None) -> dict[str, Any]:

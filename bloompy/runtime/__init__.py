@@ -14,6 +14,7 @@ Where to begin:
 - `not_running.py`: what callers get from a node, client or cluster that has not started, or has ended.
 - `shown_errors.py`: keeps private values out of the errors that a node logs, shows or sends.
 - `member_gate.py` and `member_start.py`: what the members of a group do differently.
+  `param_comparison.py` keeps members from serving with different params.
 - `observing/`: how a node collects its own statistics and events, and answers observers such as `bloompy ui`.
 
 Nodes and servers are built from these parts, each of which uses only the earlier ones:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
 
 from bloompy.base.limits import Limits
 from bloompy.errors import GroupMismatch, StoreError
@@ -13,16 +14,21 @@ from bloompy.runtime.driver import Driver
 from bloompy.runtime.groups.addresses import layout_of
 from bloompy.runtime.groups.membership import Membership, partition_of_member
 from bloompy.runtime.groups.partition_checks import check_invariants_are_local, check_stored_rows
+from bloompy.runtime.groups.program_version import rules_checksum
 from bloompy.runtime.groups.routing_channels import Route
-from bloompy.runtime.groups.shape import shape_of
+from bloompy.runtime.groups.shape import shape_of, single_node_class
 from bloompy.runtime.groups.store_witness import StoreWitness, check_own_store, neighbours_of
 from bloompy.runtime.interfaces import Clock, Codec, Store, Transport
 from bloompy.runtime.member_gate import check_same_group, reference_members
 from bloompy.runtime.observing.health import Health
 from bloompy.runtime.observing.server_info import ServerInfo
+from bloompy.runtime.param_comparison import ParamComparison, compared_names
 from bloompy.runtime.recording.recorder import Recorder
 from bloompy.runtime.replica_protocol import Replica
 from bloompy.schema import PlainRow
+
+if TYPE_CHECKING:
+    from bloompy.runtime.node import Node
 
 
 class MemberStart:
@@ -64,6 +70,18 @@ class MemberStart:
             self.peers = [member for member in (*layout[partition], *reference_members(layout, partition)) if member != address]
             if (shape := shape_of(program)) is not None and shape.create_replica is None:
                 self.peers += [member for member in neighbours_of(layout, partition) if member not in self.peers]
+
+    def compare_params(self, node: Node[Any], deploy: bool) -> None:
+        """Keep the member's node from serving with other params than the rest of its group.
+
+        The replicas of a single partition may differ in public params, because only the leader uses them, and the status shows that.
+        """
+        cls = type(self._program)
+        layout = layout_of(self._program.me) or ()
+        members = {member for partition in layout for member in partition} - {self.address}
+        if members and (names := compared_names(single_node_class(cls), only_private=len(layout) == 1)):
+            rules = rules_checksum(cls)
+            ParamComparison(node, names, members, lambda address, _: address in node.about.members(), deploy=deploy, rules=rules)
 
     def join(self, address: str, limits: Limits) -> None:
         """Make the program the member that listens at this address."""

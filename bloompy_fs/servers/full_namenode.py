@@ -18,6 +18,7 @@ from bloompy.program.user_params import unless_chosen
 from bloompy.runtime.machine import current_machine
 from bloompy.runtime.node import Node
 from bloompy.runtime.oversized_replies import report_oversized_replies
+from bloompy.runtime.param_comparison import ParamComparison, compared_names
 from bloompy.runtime.stores.members.owner_file import OwnedStore
 from bloompy.runtime.stores.memory import MemoryStore
 from bloompy.runtime.transports.addresses import is_unspecified, split_address
@@ -110,15 +111,28 @@ def full_node(
     if durable_store is not None:
         _require_classes(durable_store, owner, namenode, program, retire)
         watch_disk(namenode, durable_store)
+    deploy = deploy or bool(retire)
+    namenodes = [member for members in partitions for member in members]
     if owner.is_replica:
         from bloompy_paxos.node import replica_node
 
-        node: Node[Any] = replica_node(namenode, listen=listen, store=durable_store, secret=credentials, users=user_may_send, limits=limits)
+        node: Node[Any] = replica_node(
+            namenode,
+            listen=listen,
+            store=durable_store,
+            secret=credentials,
+            users=user_may_send,
+            limits=limits,
+            deploy=deploy,
+            partners=namenodes,
+        )
     else:
         limits = evolve(limits, linger_s=_LINGER_S)
         node = current_machine().node(
             Node, namenode, listen=listen, store=durable_store or MemoryStore(), secret=credentials, users=user_may_send, limits=limits
         )
+        if len(partitions) > 1 and isinstance(node, Node) and (names := compared_names(namenode_class, only_private=True)):
+            ParamComparison(node, names, namenodes, lambda address, greeting: False, deploy=deploy)
     if len(partitions) > 1:
         announce_partition(node, label_of(partitions, owner.partition), owner.is_replica)
         assert store is not None
@@ -128,7 +142,7 @@ def full_node(
             if not owner.is_replica:
                 OlderPartitionCheck(node, Path(store), owner)
     if owner.address and isinstance(node, Node):
-        ProgramComparison(node, owner, program, deploy or bool(retire))
+        ProgramComparison(node, owner, program, deploy)
     report_oversized_replies(node, "response")
     node.about.checks.append(lambda: namenode_health(namenode))
     return node

@@ -30,6 +30,7 @@ from bloompy_mr.credentials import ClusterSecret, tls_in
 @click.option(
     "--adopt", is_flag=True, help="Accept a store that had another --program, or a log that an earlier release wrote with other options."
 )
+@click.option("--deploy", is_flag=True, help="With --group: start although the others have other values for your private params.")
 @click.option("--expiry-s", default=10.0, show_default=True, help="Consider a TaskTracker lost after this long without a heartbeat.")
 @click.option(
     "--submitter", "submitters", multiple=True, metavar="NAME",
@@ -45,6 +46,7 @@ def jobtracker_command(
     address: str | None,
     joins: bool,
     adopt: bool,
+    deploy: bool,
     expiry_s: float,
     submitters: tuple[str, ...],
     scheduling: dict[str, Any],
@@ -102,7 +104,7 @@ def jobtracker_command(
             raise click.UsageError(f"--group {group} has several partitions, but a JobTracker has one: separate its members by commas")
         # All members must have the same params, so none can come from the clock. Their stores keep job ids from repeating.
         program = make_jobtracker(**parameters, group_address=group)
-        place = {"member": address, "joins": 1 if joins else None, "adopt": adopt}
+        place = {"member": address, "joins": 1 if joins else None, "adopt": adopt, "deploy": deploy}
         check_member_options(type(program), "a JobTracker", group, address or listen, Path(store) if store else None, place["joins"])
     own_store = None if store is None else EmbeddedStore(store, adopt=adopt)
     node = jobtracker_node(program, listen, secret=secret, store=own_store, name=serving.name, **place)

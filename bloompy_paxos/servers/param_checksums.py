@@ -4,16 +4,14 @@ from __future__ import annotations
 
 import dataclasses
 import re
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Mapping, Sequence, Set
 from enum import Enum
 from pathlib import PurePath
 from types import BuiltinFunctionType, FunctionType
 
 from bloompy.errors import UsageError
-from bloompy.language.declarations import Param
 from bloompy.program import Bloom, machine_of
-from bloompy.program.class_cache import modules_of
-from bloompy.program.user_params import chosen_defaults, inherits_name, is_read_by_user
+from bloompy.program.user_params import user_params
 from bloompy.values.hashing import stable_hash
 from bloompy_paxos.common.param_features import param_feature
 
@@ -37,7 +35,7 @@ class ParamChecksums:
 
     def __init__(self, program: Bloom, decisive: Set[str] = frozenset()) -> None:
         values = machine_of(program).environment.parameters
-        names = sorted(compared_params(type(program)), key=lambda name: (name not in decisive, name))
+        names = sorted(_public_params(type(program)), key=lambda name: (name not in decisive, name))
         singles = [(name,) for name in names[:_MOST_SINGLES]]
         # A decisive param shares no checksum with a free one, because only the free one may differ.
         shared = [tuple(name for name in names[_MOST_SINGLES:] if (name in decisive) == wanted) for wanted in (True, False)]
@@ -60,16 +58,9 @@ class ParamChecksums:
         return tuple(self.features[name] for group, number in pairs if number in numbers for name in group if name in self.features)
 
 
-def compared_params(cls: type[Bloom]) -> Iterator[str]:
-    """Yield the dotted names of the user's params. Private ones are left out, because callers get a greeting before they authenticate."""
-    for name in chosen_defaults(cls):
-        declared = cls._declared.get(name)
-        if isinstance(declared, Param) and not declared.private and (not inherits_name(cls, name) or is_read_by_user(cls, name)):
-            yield name
-    for prefix, module in modules_of(cls).items():
-        # A param that gets its value from an outer param is compared, or kept private, under that name.
-        passed = {name for name, value in module.parameters.items() if isinstance(value, Param)}
-        yield from (f"{prefix}.{name}" for name in compared_params(module.program) if name not in passed)
+def _public_params(cls: type[Bloom]) -> list[str]:
+    """Return the names of the params for a greeting. Callers get it before they authenticate, so `ParamComparison` has the private ones."""
+    return [name for name, declared in user_params(cls).items() if not declared.private]
 
 
 def _hash_of(value: object) -> int:

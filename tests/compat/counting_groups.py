@@ -1,6 +1,6 @@
 """Groups in which a lost or doubled call shows. The previous release runs them, too."""
 
-from bloompy import Bloom, bootstrap, channel, rule, table
+from bloompy import Bloom, bootstrap, channel, param, rule, table
 from bloompy.stages import partitioned
 from bloompy_paxos import replicated
 
@@ -16,12 +16,13 @@ class Messages(Bloom):
 class Counters(Messages):
     """Adds the amount of each request, also if it has seen that request before."""
 
+    unused_rows = param(4_400, private=True)  # Members compare it, which must not disturb an upgrade.
     counter = table("key: str -> total: int", durable=True, default=0)
 
     @bootstrap
     def fill(self):
         # With so many rows in a partition, a replica makes its snapshots in slices.
-        self.counter <= ((f"unused {number}", 0) for number in range(4_400))
+        self.counter <= ((f"unused {number}", 0) for number in range(self.unused_rows))
 
     @rule
     def count(self):

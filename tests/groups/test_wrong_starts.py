@@ -128,7 +128,7 @@ def test_a_partition_of_another_group_or_with_a_migration_that_fails(partitions:
     [owner] = [member for member, node in partitions.nodes.items() if "key0" in node.program.item]
     partitions.stop(owner)
     check_refused(partitions, programs.SplitDividing, owner, "by zero")
-    partitions.start(programs.Split, owner, params={"offset": 1})
+    partitions.start(programs.Split, owner, params={"offset": 1}, deploy=True)
     [third] = free_addresses(1)
     with (
         pytest.raises(GroupMismatch, match="2 partitions, and not of 3"),

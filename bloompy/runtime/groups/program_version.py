@@ -49,7 +49,7 @@ class ProgramVersion(NamedTuple):
         # Each member draws other values for its start params. That does not make it another version.
         defaults = {name: declared.default for name, declared in unset_start_params(program).items()}
         parameters = {**machine_of(program).environment.parameters, **defaults}
-        params = tuple(sorted((name, _value_checksum(value)) for name, value in parameters.items() if name != PLACE))
+        params = tuple(sorted((name, value_checksum(value)) for name, value in parameters.items() if name != PLACE))
         return cls(rules_checksum(type(program)), params, _checksum(program.me))
 
     @property
@@ -122,7 +122,7 @@ def syntax_text(statement: str) -> str:
         return statement
 
 
-def _value_checksum(value: Any) -> int:
+def value_checksum(value: Any) -> int:
     """Return a checksum of a param's value that is the same in every process."""
     try:
         return crc32(digest(value))

@@ -141,8 +141,8 @@ class Introspection:
         """Answer a question. Return the answer as JSON, or a function that computes it and must be run in another thread.
 
         Args:
-            question: "who", "stories", "tables", "find", "counts" or "view". The explainer answers the others: "window", and the questions
-                of its `RecordingQueries`.
+            question: "who", "stories", "tables", "find", "counts", "view" or "params". The explainer answers the others: "window", and the
+                questions of its `RecordingQueries`.
             arguments: the parameters of the question, which the methods below describe. "at" asks about a past moment.
 
         Raises:
@@ -166,6 +166,8 @@ class Introspection:
                 return partial(self._compile_and_count, compile_counters)
             case "find":
                 return self._find(arguments)
+            case "params" if (compare := self._monitor.server_info.compare_params) is not None:
+                return as_json(compare(arguments))
             case "why":
                 return self._why(arguments)
             case "why_not" | "rows" | "sizes" | "prepare" | "window":

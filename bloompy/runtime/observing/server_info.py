@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import os
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from attrs import define, field
@@ -58,6 +58,7 @@ class ServerInfo:
         heartbeat: the id of the node's thread, and the monotonic time at which that thread was last responsive; None until the node runs.
         group_layout: the first members of each partition, if the server is in a group.
         lengthened_timeouts: the timeouts that the server has lengthened because of stalls.
+        compare_params: answers the question "params" of another member, or is None if the server compares none.
         shown: takes the private values of the server's program out of the error of a check.
     """
 
@@ -76,6 +77,7 @@ class ServerInfo:
     disk_fault: Callable[[], str] = str
     group_layout: tuple[tuple[str, ...], ...] = ()
     lengthened_timeouts: LengthenedTimeouts = field(factory=LengthenedTimeouts, init=False)
+    compare_params: Callable[[Mapping[str, str]], object] | None = None
     shown: ShownErrors = field(factory=ShownErrors)
 
     def called(self, program: type, address: str) -> str:

@@ -12,7 +12,7 @@ import pytest
 
 from bloompy.base.stable_repr import stable_repr
 from bloompy.errors import DoubtfulTest
-from bloompy.runtime.groups.program_version import _value_checksum
+from bloompy.runtime.groups.program_version import value_checksum
 from bloompy.sim import Simulation
 from bloompy.sim.coroutines.stdlib.replacements import REPLACEMENTS
 from bloompy_mr.data.serialization import pack
@@ -92,7 +92,7 @@ def test_a_place_understands_an_object(check, case, bench):  # noqa: F811
     check(case, bench)
 
 
-@pytest.mark.parametrize("form", [stable_repr, _value_checksum])
+@pytest.mark.parametrize("form", [stable_repr, value_checksum])
 @pytest.mark.parametrize(
     "hold",
     [

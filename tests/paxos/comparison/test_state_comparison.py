@@ -19,13 +19,14 @@ pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 
 class Till(programs.Till):
-    fee = param(0, private=True)  # Replicas would reject a peer with another value for any other param.
+    fee = param(0, private=True)  # Greetings don't compare such a param, and `start` switches off the other comparison.
 
 
 @pytest.fixture
 def start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     """Yield a function that starts a replica in a thread of its own."""
     monkeypatch.setattr(peer_reports, "ROUND_S", 0.1)
+    monkeypatch.setattr("bloompy_paxos.node.compared_names", lambda cls, only_private: [])
     with ExitStack() as stack:
 
         def start_replica(program, address, members=(), **params):
