@@ -339,7 +339,7 @@ class LocalCluster(RestartableCluster):
 
     def _begin(self, address: str, setup: _Setup, is_deploy: bool = False) -> Server:
         """Launch the replica at this address, without waiting until it listens. With `is_deploy`, its params may be new."""
-        parameters = setup.parameters | ({"deploy": True} if is_deploy else {})
+        parameters: dict[str, Any] = setup.parameters | ({"deploy": True} if is_deploy else {})
         name = self._name_of(address)
         directory = self._directory_of(address)
         # A simulation repeats this start after each crash, even if the disk is then empty. So does the supervisor of a real server.

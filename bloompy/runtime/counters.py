@@ -72,7 +72,7 @@ class Counters:
         self.refused[reason] += 1
         if self._may_log(reason):
             prefix = _WHAT_HAPPENED.get(reason, "rejected a message from")
-            shown = self.shown(error) if reason in _ABOUT_ROWS else error
+            shown = self.shown.of_any_cause(error) if reason in _ABOUT_ROWS else error
             _LOG.warning("%s %r: %s: %s (%d so far)", prefix, peer, reason, printable(str(shown)[:500]), self.refused[reason])
 
     def set_aside(self, channel: str, error: Exception) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from bloompy.errors import AuthenticationError
+from bloompy.errors.private_values import summarized
 from bloompy.language.ir.program import Program
 from bloompy.runtime.groups.call_channels import PROBE
 from bloompy.runtime.groups.routing_channels import TICKET, WHERE
@@ -37,6 +38,7 @@ def check_frame(program: Program, codec: Codec, allows: Allows, user: Subject, f
             try:
                 is_allowed = allows(user, channel, make_row(row))
             except Exception as error:  # the row is untrusted, and `allows` may not expect every value that its columns permit
-                raise AuthenticationError(f"a row of {channel!r} from {user} cannot be checked: {error!r:.200}") from error
+                problem = f"a row of {channel!r} from {user} cannot be checked"
+                raise summarized(AuthenticationError(f"{problem}: {error!r:.200}"), problem) from error
             if not is_allowed:
                 raise AuthenticationError(f"{user} may not send this row of {channel!r}")
