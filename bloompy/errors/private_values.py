@@ -37,6 +37,8 @@ _ABOUT_THE_SERVER = (
     OSError,
 )
 """These errors quote no rows, unless a rule has raised them, they pass on an error that does, or they have a `summarized` form."""
+_SYSTEMS = ("bloompy_paxos", "bloompy_fs", "bloompy_mr")
+"""The same goes for the errors that these packages define, such as `LostStore` and `ReplicasDiffer`."""
 _WITHOUT_PLAIN_TEXT = (BaseExceptionGroup, SyntaxError, UnicodeError)
 """The text of these errors consists of several arguments."""
 _SUMMARY = "_summary_without_values"
@@ -50,7 +52,8 @@ def summarized[E: BloomError](error: E, summary: str) -> E:
 
 def may_quote_values(error: BaseException) -> bool:
     """Return whether the text of an error may show a value of a row or a param."""
-    if not isinstance(error, _ABOUT_THE_SERVER) or hasattr(error, _SUMMARY) or rule_note(error):
+    is_about_server = isinstance(error, _ABOUT_THE_SERVER) or _package_of(error) in _SYSTEMS
+    if not is_about_server or hasattr(error, _SUMMARY) or rule_note(error):
         return True
     # `raise … from None` hides the context from tracebacks, but the message often repeats its text.
     inner = error.__cause__ or error.__context__
@@ -65,17 +68,22 @@ def without_values(error: BaseException) -> BaseException:
     kind = type(error)
     text = f"{getattr(error, _SUMMARY)}; {WITHHELD}" if hasattr(error, _SUMMARY) else WITHHELD
     copy: BaseException
-    if kind.__module__.partition(".")[0] not in ("builtins", "bloompy") or isinstance(error, _WITHOUT_PLAIN_TEXT):
+    if _package_of(error) not in ("builtins", "bloompy", *_SYSTEMS) or isinstance(error, _WITHOUT_PLAIN_TEXT):
         copy = RuntimeError(f"{kind.__name__}: {text}")
     elif isinstance(error, BloomError):
         copy = type(error).__new__(type(error))
         vars(copy).update(vars(error), __notes__=[])
         BloomError.__init__(copy, text, hint=error.hint if isinstance(error, StoreError | GroupMismatch) else None)
     else:
-        copy = kind(text)
+        copy = kind.__new__(kind)
+        copy.args = (text,)
     if note := rule_note(error) or _note_on_rules(error):
         copy.add_note(note)
     return copy.with_traceback(error.__traceback__)
+
+
+def _package_of(error: BaseException) -> str:
+    return type(error).__module__.partition(".")[0]
 
 
 def _note_on_rules(error: BaseException) -> str:
