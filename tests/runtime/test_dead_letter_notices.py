@@ -31,7 +31,7 @@ def test_the_letter_precedes_the_notice(program_class, by, report, monkeypatch):
     original = getattr(CallNotices, report)
 
     def watched(*arguments):
-        letters_at_notice.append(len(program.dead_letter))
+        letters_at_notice.append(max(letter[0] for letter in program.dead_letter))  # Only one large letter fits at a time.
         original(*arguments)
 
     monkeypatch.setattr(CallNotices, report, watched)
