@@ -20,6 +20,8 @@ class Acceptor(Messages):
     promised = table("-> ballot: tuple", durable=True, default=LOWEST)
     # The latest vote of this acceptor in a slot: it has accepted `value` in `ballot`.
     vote = table("slot: int -> ballot: tuple, value: tuple", durable=True)
+    # While this table has a row, the acceptor ignores proposals, which is always safe. `wings/abstention.py` fills it.
+    __abstaining = table("-> time: float")
 
     # A heartbeat that has arrived in this tick from this node's own group.
     hail = scratch("leader, ballot, no, slot, sent")
@@ -75,8 +77,9 @@ class Acceptor(Messages):
     def phase_2b(self) -> None:
         # Vote only for proposals in the highest ballot, so that no vote breaks a promise. The answer `p2b` is sent only after the vote is
         # fsynced.
-        self.vote <+- (row(m) for m in self.p2a(ballot=self.floor.ballot))
-        self.p2b <~ (row(m, acceptor=self.me) for m in self.p2a(ballot=self.floor.ballot))
+        if not self.__abstaining:
+            self.vote <+- (row(m) for m in self.p2a(ballot=self.floor.ballot))
+            self.p2b <~ (row(m, acceptor=self.me) for m in self.p2a(ballot=self.floor.ballot))
 
     @invariant
     def votes_keep_promises(self) -> None:

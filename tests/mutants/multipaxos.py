@@ -13,8 +13,8 @@ from .mutant import Subject
 
 FUNCTIONS = "quorums common.batches common.snapshot_chunks"
 WING_NAMES = (
-    "slow_links", "transfer", "room", "installation", "truncation", "log_hashes", "catchup", "membership", "reads", "quorum_size",
-    "witnesses", "excuses", "stalls",
+    "slow_links", "transfer", "room", "installation", "truncation", "log_hashes", "catchup", "abstention", "membership", "reads",
+    "quorum_size", "witnesses", "excuses", "stalls",
 )  # fmt: skip
 WINGS = " ".join(f"wings.{name}" for name in WING_NAMES)
 RULES = f"messages acceptor proposer learner election {WINGS} multipaxos state"

@@ -11,6 +11,7 @@ Each of the following files has one class, which inherits from the class in the 
 - `truncation`: deletes old log entries.
 - `log_hashes`: keeps hashes of the deleted entries, with which members notice a split log.
 - `catchup`: resends lost messages, and sends missing entries to replicas that lag. Begin with this file.
+- `abstention`: stops a replica that lags from piling up votes.
 - `membership`: adds and removes members.
 - `reads`: answers linearizable reads without a log entry.
 - `quorum_size`: lets a subclass choose other quorums than majorities.

@@ -13,10 +13,10 @@ from bloompy import agg, interface, invariant, row, rule, scratch
 from bloompy.runtime.transports.value_codec import encoded
 from bloompy_paxos.common.timeouts_and_size_limits import LATELY, UNDERTAKING_S
 from bloompy_paxos.quorums import changed, is_majority
-from bloompy_paxos.rules.wings.catchup import CatchUp
+from bloompy_paxos.rules.wings.abstention import Abstention
 
 
-class MemberChanges(CatchUp):
+class MemberChanges(Abstention):
     """Adds and removes members.
 
     Inputs:

@@ -24,7 +24,7 @@ from bloompy_paxos.cluster import LocalCluster
 from bloompy_paxos.common.snapshot_chunks import piece_of
 from bloompy_paxos.common.timeouts_and_size_limits import CRAMPED_BYTES, LEARNED_BYTES, SLACK
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
-from bloompy_paxos.rules.wings import truncation
+from bloompy_paxos.rules.wings import abstention, truncation
 from bloompy_paxos.server import replica_server
 from tests.campaigns.seeds import Seeds
 from tests.pooled_simulations import POOL, simulation
@@ -111,6 +111,38 @@ def test_one_fetch_is_answered_with_a_bounded_number_of_bytes() -> None:
     group.sim.run_until(lambda: has_caught_up(down, leader), limit_s=5)
     assert LEARNED_BYTES <= max(sent) < LEARNED_BYTES + 1_000_000
     assert down.log.truncated[()].slot == 0, "it needed no snapshot"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("value_bytes", [1, 10_000])
+@pytest.mark.parametrize("ending", ["catches up", "is needed", "loses its leader"])
+def test_a_replica_that_cannot_apply_holds_few_votes(monkeypatch: pytest.MonkeyPatch, value_bytes: int, ending: str) -> None:
+    """The replica has missed some slots, and its fetches are lost, so it can vote but can't apply anything."""
+    monkeypatch.setattr(abstention, "UNAPPLIED_BYTES", 12 * (value_bytes + abstention.VOTE_BYTES))
+    group = simulated()
+    leader = group.elect()
+    late, other = (one for one in group.replicas if one is not leader)
+    links = [group.sim.link(late.address, one.address) for one in (leader, other)]
+    late.crash()
+    group.put("ann", "missed", 1)
+    for link in links:
+        link.drop = 1.0
+    late.restart()
+    for number in range(40):
+        group.put("ann", "one", bytes([number]) * value_bytes)
+        group.sim.run(for_s=0.03)
+    assert 12 <= len(late.log.vote) <= 20
+
+    if ending != "catches up":
+        (other if ending == "is needed" else leader).crash()
+    for link in links:
+        link.drop = 0.0
+    group.put("ann", "two", 2)
+    group.sim.run(for_s=1)
+    group.put("ann", "three", 3)
+    group.sim.run(for_s=1)
+    assert late.program.kvs.store.rows() == {("missed", 1), ("one", bytes([39]) * value_bytes), ("two", 2), ("three", 3)}
+    assert late.log.applied[()].slot in {vote.slot for vote in late.log.vote}, "it votes again"
 
 
 @pytest.mark.slow
