@@ -482,6 +482,7 @@ class ReplicaDriver(Driver):
                 self.pending_asks.answer(*event)
             else:
                 self._replica.input_taken(event.session)
+        results.events.clear()  # The traceback of a failure refers back to the results, and such a cycle is only freed much later.
 
     def _tell_clients(self, outcomes: Outcomes) -> None:
         """Queue replies with their receipts. A receipt names the first rows of a channel, so the outbox must be empty."""

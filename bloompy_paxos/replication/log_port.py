@@ -105,11 +105,11 @@ class LogPort:
 
     # -- checkpoints
 
-    def begin_checkpoint(self, checkpoints: CheckpointWriter, progress: Progress) -> bool:
-        """Begin a checkpoint. Return False if that must wait, because one is being written."""
+    def begin_checkpoint(self, checkpoints: CheckpointWriter, progress: Progress, slot: int) -> bool:
+        """Begin a checkpoint of the state after `slot`. Return False if that must wait, because one is being written."""
         if self._slice is not None or checkpoints.is_writing:
             return False
-        self._checkpoint_slot = progress.slot = self.applied_slot
+        self._checkpoint_slot = progress.slot = slot
         checkpoints.begin(progress)
         return True
 

@@ -1,8 +1,10 @@
-"""The entries of a group, its records of calls and its dead letters are bounded in bytes."""
+"""The log and the checkpoints of a group, its records of calls and its dead letters are bounded in bytes."""
 
 from __future__ import annotations
 
+import gc
 import random
+from unittest.mock import Mock
 
 import pytest
 
@@ -11,8 +13,9 @@ from bloompy.engine import dead_letter_limits
 from bloompy.errors import RequestFailed
 from bloompy_paxos.replication import replica
 from bloompy_paxos.replication.leading import call_records, leader
-from bloompy_paxos.replication.state.entries import encode
-from tests.groups.replicated_programs import started
+from bloompy_paxos.replication.state import checkpoints
+from bloompy_paxos.replication.state.entries import decode_command, encode
+from tests.groups.replicated_programs import followers, started
 from tests.groups.shared_classes import replicated
 from tests.groups.test_calls import FAULTS, result
 
@@ -142,3 +145,63 @@ def test_large_dead_letters_push_out_older_ones(monkeypatch, is_group):
     assert letters_after("x" * 10_000) == [4, 5, 6]
     assert letters_after("x" * 50_000) == [7]
     assert letters_after("x", "y") == [8, 9]
+
+
+def test_a_failed_request_leaves_no_garbage():
+    sim, group = started(replicated(BatchedDocs), dead_letters="allow")
+    client = sim.add(Wire, "client")
+    gc.collect()
+    gc.disable()
+    try:
+        client.send("fail", ("g", 0, "x"), ("g", 1, "y"), ("g", 2, "z"))
+        sim.run(for_s=1)
+        client.send("put", ("g", 3, "key", "text"))
+        sim.run(for_s=1)
+        proposals = [one for one in gc.get_objects() if type(one) is leader.Proposal and one.effects.changes]
+    finally:
+        gc.enable()
+    assert len(group.leader.dead_letter) == 3
+    assert proposals == [group.leader._host.replica.leader._proposal]
+
+
+def log_bytes(member):
+    """The size of all votes, which a member keeps as long as the decided entries."""
+    return sum(len(value[1]) for _, _, value in member._host.replica.port.read("vote").values())
+
+
+def test_a_follower_that_is_always_within_an_entry_truncates_its_log(monkeypatch):
+    sim, group = started(replicated(Docs, keep_bytes=10_000, piece_bytes=1_000))
+    follower = followers(group)[0]
+    port = follower._host.replica.port
+    release_results = follower._host.replica.release_results
+
+    def release_within_an_entry():
+        if port.news and (piece := decode_command(port.news[-1].command)).place < piece.count - 1:
+            release_results()
+
+    monkeypatch.setattr(follower._host.replica, "release_results", release_within_an_entry)
+    client = sim.add(Wire, "client")
+    for no in range(30):
+        client.send("put", ("g", no, no % 3, f"{no:5000}"))
+        sim.run(for_s=0.1)
+        assert log_bytes(follower) < 50_000
+    follower.crash()
+    follower.restart()
+    sim.run(for_s=1)
+    assert follower.doc.rows() == {(no % 3, f"{no:5000}") for no in range(27, 30)}
+
+
+@pytest.mark.parametrize("sizes", [[1_000] * 40, [10] * 40, [10, 20_000, 10, 10], [0]])
+def test_the_slices_of_a_checkpoint_are_bounded_in_bytes(monkeypatch, sizes):
+    monkeypatch.setattr(checkpoints, "SLICE_BYTES", 5_000)
+    table = Mock(number=1, stored_form=list)
+    rows = {b"%d" % key: bytes(size) for key, size in enumerate(sizes)}
+    writer = checkpoints.CheckpointWriter()
+    writer.note(table, rows)
+    writer.begin(checkpoints.Progress())
+    slices = []
+    while writer.is_writing:
+        slices.append(writer.next_slice().upserted.get(checkpoints.ROWS, []))
+    assert {key[4:]: row for written in slices for key, row in written} == rows
+    assert max(sum(len(row) for _, row in written) for written in slices) <= 5_000 + max(sizes)
+    assert len(slices) <= 1 + sum(sizes) // 5_000

@@ -30,7 +30,7 @@ from bloompy.schema import PlainRow
 
 LONGEST_WAIT_S = 10.0
 """The queue drops a request after this time, because its client may have given up."""
-_QUEUE_BYTES = 64_000_000
+_QUEUE_BYTES = 32_000_000
 """The queue is full at this size, or with a third of `Limits.mailbox_rows`."""
 _OPEN_BYTES = 16_000_000
 """The rules get fewer large requests, so that those have about this size together."""

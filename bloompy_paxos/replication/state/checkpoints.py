@@ -36,6 +36,8 @@ FORMAT = 2
 
 SLICE_ROWS = 2_000
 """A slice of a checkpoint has at most this many rows. That takes some milliseconds."""
+SLICE_BYTES = 2_000_000
+"""A slice also ends when its rows have about this size, because writing it makes several copies of them."""
 
 _NUMBER_BYTES = 4
 
@@ -182,14 +184,22 @@ class CheckpointWriter:
         """Return the next part of the checkpoint. The store must get all slices, in their order."""
         moved, self._first_changes = self._first_changes, {}
         room = SLICE_ROWS
-        while self._writing and room:
+        room_bytes = SLICE_BYTES
+        count = 1  # The size of some rows tells how many can be encoded next.
+        while self._writing and room and room_bytes > 0:
             table, remaining = self._writing[0]
-            items = list(islice(remaining, room))
+            items = list(islice(remaining, count))
             prefix = store_key(table.number, b"")
-            moved.update([(prefix + key, row) for key, row in table.stored_form(items)])
+            encoded = [(prefix + key, row) for key, row in table.stored_form(items)]
+            moved.update(encoded)
+            size_bytes = sum([len(row) for _, row in encoded if row is not None])
             room -= len(items)
-            if room:
+            room_bytes -= size_bytes
+            if len(items) < count:
                 self._writing.popleft()
+                count = 1
+            else:
+                count = min(10 * count, room, 1 + count * room_bytes // (size_bytes or 1))
         deleted: dict[str, list[Key]] = {ROWS: [key for key, row in moved.items() if row is None]}
         upserted: dict[str, list[PlainRow]] = {ROWS: [item for item in moved.items() if item[1] is not None]}
         if not self._writing:
