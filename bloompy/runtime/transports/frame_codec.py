@@ -10,7 +10,8 @@ raises.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from itertools import chain, islice
 from typing import Any
 
 import msgspec
@@ -39,6 +40,8 @@ _FRAME_OVERHEAD_PARTS = 8
 """An upper bound on the number of parts outside the body, in a frame with one channel."""
 _MANY_ROWS = 500
 """Keys are checked for hash collisions only if there are more rows than this. With fewer rows, collisions do not matter."""
+_FEW_ROWS = 8
+"""This many rows are encoded without a look at their size."""
 _PAIR_BYTES = 16
 """The number of bytes that are reserved in a frame for the MessagePack headers around each channel."""
 _ITEMS: Decoder[list[msgspec.Raw]] = Decoder(list[msgspec.Raw])
@@ -67,6 +70,7 @@ class FrameCodec:
         self._codecs = {channel.name: RowCodec(channel.name, channel.schema, guarded=True) for channel in channels}
         self._codecs |= _ROUTING_CODECS
         self._max_rows = rows
+        self._few_rows = min(rows, _FEW_ROWS)
         self._count_names = count_names
         # Maps each channel to the line that names its columns in a frame.
         self._names = {name: column_names.text_of(name, codec.schema) for name, codec in self._codecs.items()}
@@ -89,7 +93,9 @@ class FrameCodec:
 
     def _split_frames(self, letters: Letters, frame_bytes: int, unsendable: Unsendable) -> Iterator[bytes]:
         """Do the work of `encode` for rows that may need several frames, or the slow encoding."""
-        bodies = [(channel, body) for channel, rows in letters.items() for body in self._bodies(channel, rows, frame_bytes, unsendable)]
+        later = ((channel, body) for channel, rows in letters.items() for body in self._bodies(channel, rows, frame_bytes, unsendable))
+        # These show whether one frame is enough. We encode the others one at a time, so that those which get dropped never pile up.
+        bodies = list(islice(later, len(letters) + 1))
         size = sum(len(body) + len(channel) + _PAIR_BYTES + self._names_bytes(channel) for channel, body in bodies)
         is_split = len(dict(bodies)) < len(bodies)  # some channel needed more than one body
         # If all bodies fit into one frame together, they share it. Otherwise each gets its own.
@@ -99,7 +105,7 @@ class FrameCodec:
             if (len(frame) <= frame_bytes or not self._count_names) and not has_too_many_parts(frame, MAX_PARTS):
                 yield frame
                 return
-        yield from (self._frame_of_one(channel, body, frame_bytes) for channel, body in bodies)
+        yield from (self._frame_of_one(channel, body, frame_bytes) for channel, body in chain(bodies, later))
 
     def _frame(self, pairs: list[tuple[str, Any]]) -> bytes:
         """Return a frame with these (channel, rows) pairs and the names of their columns."""
@@ -133,7 +139,7 @@ class FrameCodec:
         try:
             for channel, rows in letters.items():
                 row_count += len(rows)
-                if row_count > _MANY_ROWS or row_count > self._max_rows:
+                if row_count > self._few_rows and (row_count > min(_MANY_ROWS, self._max_rows) or _clearly_exceed(rows, frame_bytes)):
                     return None
                 pairs.append((channel, self._codecs[channel].packed(rows)))
             frame = self._frame(pairs)
@@ -152,7 +158,7 @@ class FrameCodec:
         if len(rows) > 1:  # a single row may also use the space for the names; `_frame_of_one` then sends a checksum instead
             room -= self._names_bytes(channel)
         error: WireError | None = None
-        if len(rows) <= self._max_rows:
+        if len(rows) <= self._max_rows and not _clearly_exceed(rows, room):
             codec = self._codecs[channel]
             try:
                 fast_body = codec.encode_fast(rows)
@@ -177,6 +183,7 @@ class FrameCodec:
             summarized(error, error.message if is_too_large else f"a row of {channel!r} cannot be sent")
             unsendable(channel, rows[0], error)
             return
+        body = fast_body = b""  # Otherwise each level of the recursion would keep its copy of the rows.
         middle = len(rows) // 2
         yield from self._bodies(channel, rows[:middle], frame_bytes, unsendable)
         yield from self._bodies(channel, rows[middle:], frame_bytes, unsendable)
@@ -322,6 +329,21 @@ def _check_rows(schema: Schema, rows: list[PlainRow], *, may_have_large_numbers:
     if may_have_large_numbers:
         for numbers in _large_numbers(rows):
             check_hashes(numbers, "numbers in a column")
+
+
+def _clearly_exceed(rows: Sequence[PlainRow], size_bytes: int) -> bool:
+    """Return True if the texts of several rows alone are larger than this. False proves nothing.
+
+    For example, 250 replies may share one value of 1 MB, and encoding them together would make 250 copies just to learn their size.
+    """
+    # One row tells whether it is worth reading all.
+    return len(rows) > 1 and len(rows) * _text_bytes(rows[len(rows) // 2]) > size_bytes and sum(map(_text_bytes, rows)) > size_bytes
+
+
+def _text_bytes(row: PlainRow) -> int:
+    """Return the length of the strings and bytes in a row, including those near the start of its tuples."""
+    values = [*row, *[item for value in row if type(value) is tuple for item in value[:8]]]
+    return sum([len(value) for value in values if type(value) is str or type(value) is bytes])
 
 
 def _would_be_refused(schema: Schema, rows: list[PlainRow], *, is_fast: bool) -> bool:

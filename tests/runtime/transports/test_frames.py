@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tracemalloc
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -202,3 +203,19 @@ def test_what_programs_send_passes() -> None:
         [("a", number, ((),) * (PARTS // 2)) for number in range(3)],  # in several frames
     ):
         assert sent({"value": rows}) == {"value": rows}
+
+
+@pytest.mark.parametrize("shape", [lambda text: text, str.encode, lambda text: ("boxed", text)])
+@pytest.mark.parametrize("count", [100, 600])
+def test_many_rows_that_share_a_large_value_are_encoded_a_frame_at_a_time(shape, count) -> None:
+    value = shape("x" * 10_000)
+    letters = {"note": [("a", 0, "small")], "value": [("a", number, value) for number in range(count)]}
+    tracemalloc.start()
+    try:
+        sizes = [len(frame) for frame in LARGE.encode(letters, 50_000, never)]
+        _, peak_bytes = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert sum(sizes) > 1_000_000
+    assert peak_bytes < 500_000
+    assert sent(letters, 50_000) == letters
