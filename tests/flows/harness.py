@@ -61,10 +61,10 @@ def saved(path: Path, data: str | bytes) -> Path:
     return path
 
 
-def written(path: Path, schema: str, given: list[tuple[Any, ...]], scope: dict[str, Any] | None = None) -> Path:
+def written(path: Path, schema: str, given: list[tuple[Any, ...]], scope: dict[str, Any] | None = None, **options: Any) -> Path:
     """A file with an output of these rows."""
     with path.open("wb") as out:
-        writer_of(str(path)).write(out, declared(path, schema, scope).schema, given)
+        writer_of(str(path), **options).write(out, declared(path, schema, scope).schema, given)
     return path
 
 

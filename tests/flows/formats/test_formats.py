@@ -67,12 +67,12 @@ def test_records_are_those_of_csv_wherever_a_file_is_cut(tmp_path_factory: Any, 
     records = [(line, tuple(*csv.reader([line]))) for line in lines[1:]]
     names = [[field.strip(" \t") for field in fields] for _, fields in records]
     assume(["b", "a"] not in names)
-    # The header is no record, and neither are blank fields, unless only they have quotes.
+    # The header is no record, and neither are blank fields, unless they have quotes in a file that doesn't quote every field.
     keeps_quoted = not lines[0].startswith('"')
     expected = [
         fields
         for (line, fields), stripped in zip(records, names, strict=True)
-        if stripped != ["a", "b"] and (any(stripped) or ('"' in line and keeps_quoted))
+        if stripped != ["a", "b"] and (any(stripped) or ('"' in line and (keeps_quoted or line.count('"') < 4)))
     ]
     options = {"delimiter": ",", "empty_records": False}
     assert sorted(rows(path, "a, b", split_bytes=split_bytes, **options)) == sorted(expected)
@@ -172,7 +172,7 @@ def test_what_is_written_is_read_again(tmp_path_factory: Any, columns: dict[str,
     table = data.draw(st.lists(st.tuples(st.integers(0, 99), *columns.values()), max_size=4))
     directory = tmp_path_factory.mktemp("written")
     for name in names:
-        path = written(directory / name, schema, table, NAMED)
+        path = written(directory / name, schema, table, NAMED, escape_formulas=False)
         read = rows(path, schema, scope=NAMED, **({"multiline": True} if "sv" in name else {}))
         assert read == table, name
         assert [list(map(type, row)) for row in read] == [list(map(type, row)) for row in table]
