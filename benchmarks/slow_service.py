@@ -25,8 +25,8 @@ class Slow(Bloom):
     @rule
     def serving(self) -> None:
         for a in self.ask:
-            self.served < +-(self.served.total + 1,)
-            self.answer < ~(a.client, a.no, work(a.no))
+            self.served <+- (self.served.total + 1,)
+            self.answer <~ (a.client, a.no, work(a.no))
 
 
 Replicated = replicated(Slow)

@@ -52,44 +52,34 @@ class LeaseServer(LeaseProtocol):
     # The latest lease of a resource, which ends at `until`. The row stays after that, so that the next token is higher.
     lease = table("resource -> holder: str, token: int, until: float", durable=True, default=("", 0, 0.0))
 
-    first = scratch("resource -> holder")  # the requester that gets a free resource
-    taken = scratch("resource -> holder, token")  # a new lease, with the next token
+    first = scratch("resource -> holder")           # the requester that gets a free resource
+    taken = scratch("resource -> holder, token")    # a new lease, with the next token
     renewed = scratch("resource -> holder, token")  # a running lease whose holder has asked again
     granted = scratch("resource -> holder, token")  # a lease that starts or is renewed in this tick
 
     @rule
     def granting(self) -> None:
         # A request from the current holder renews a running lease, unless the holder gives it back in the same tick.
-        self.renewed <= (
-            row(x)
-            for r in self.request
-            for x in self.lease(r.resource, holder=r.holder)
-            if x.until > self.now and not self.giveback(resource=x.resource, holder=x.holder, token=x.token)
-        )
+        self.renewed <= (row(x) for r in self.request for x in self.lease(r.resource, holder=r.holder)
+                         if x.until > self.now and not self.giveback(resource=x.resource, holder=x.holder, token=x.token))
         # A resource without a running lease goes to one requester. Other requesters get no reply, and will ask again.
-        self.first <= (
-            row(r, holder=agg.choose(r.holder)) for r in self.request if not any(x.until > self.now for x in self.lease(r.resource))
-        )
+        self.first <= (row(r, holder=agg.choose(r.holder)) for r in self.request
+                       if not any(x.until > self.now for x in self.lease(r.resource)))
         self.taken <= (row(f, token=not_below_clock(self.lease[f].token + 1, self.now)) for f in self.first)
         self.granted <= self.renewed
         self.granted <= self.taken
         # `lease` is durable and is committed before the grant leaves. So a restarted server still knows every lease that it has granted.
-        self.lease < +-(row(g, until=self.now + self.term_s) for g in self.granted)
-        self.grant < ~(
-            row(g, r, server=self.me, term_s=self.term_s) for g in self.granted for r in self.request(resource=g.resource, holder=g.holder)
-        )
+        self.lease <+- (row(g, until=self.now + self.term_s) for g in self.granted)
+        self.grant <~ (row(g, r, server=self.me, term_s=self.term_s)
+                       for g in self.granted for r in self.request(resource=g.resource, holder=g.holder))
 
     @rule
     def taking_back(self) -> None:
         # End the lease now. Holder and token must match, so a late giveback cannot end a newer lease.
-        self.lease < +-(
-            row(x, holder="", until=self.now)
-            for g in self.giveback
-            for x in self.lease(g.resource, holder=g.holder, token=g.token)
-            if x not in self.granted
-        )
+        self.lease <+- (row(x, holder="", until=self.now) for g in self.giveback
+                        for x in self.lease(g.resource, holder=g.holder, token=g.token) if x not in self.granted)
         # Acknowledge every giveback, even a stale one, so that the holder stops resending it.
-        self.returned < ~(row(g, server=self.me) for g in self.giveback)
+        self.returned <~ (row(g, server=self.me) for g in self.giveback)
 
 
 class LeaseHolder(LeaseProtocol):
@@ -153,19 +143,19 @@ class LeaseHolder(LeaseProtocol):
     renew_s = param(3.0)
     beat = periodic(renew_s)  # time to repeat requests and givebacks
 
-    want = interface.input("resource")  # a resource to acquire and keep
-    release = interface.input("resource")  # a resource to give back
+    want = interface.input("resource")                    # a resource to acquire and keep
+    release = interface.input("resource")                 # a resource to give back
     holding = interface.output("resource -> token: int")  # a lease that is valid in this tick
 
-    wanted = table("resource")  # a resource that was wanted and has not been released
-    held = table("resource -> token: int, until: float")  # the latest lease, safe until `until` on this clock
-    returning = table("resource -> token: int", durable=True)  # a giveback that the server has not acknowledged
+    wanted = table("resource")                                           # a resource that was wanted and has not been released
+    held = table("resource -> token: int, until: float")                 # the latest lease, safe until `until` on this clock
+    returning = table("resource -> token: int", durable=True)            # a giveback that the server has not acknowledged
     given_up = table("resource -> token: int", durable=True, default=0)  # the last token that this node gave back
 
-    asking = scratch("resource")  # a resource to request in this tick
+    asking = scratch("resource")                  # a resource to request in this tick
     newest = scratch("resource -> until, token")  # the longest-lasting of the grants that arrive in this tick
     gained = scratch("resource -> token, until")  # the `newest` grant, if it outlasts the lease in `held`
-    have = scratch("resource -> token")  # a lease that has neither expired nor been released
+    have = scratch("resource -> token")           # a lease that has neither expired nor been released
 
     @hook
     def safe_s(self, term_s: float) -> float:
@@ -175,22 +165,20 @@ class LeaseHolder(LeaseProtocol):
     @rule
     def asking_for(self) -> None:
         # Request a resource at once, and again at every beat. The same message serves as a retry and as a renewal.
-        self.wanted < +(w for w in self.want if w not in self.release)
+        self.wanted <+ (w for w in self.want if w not in self.release)
         self.asking <= self.want
         self.asking <= (w for b in self.beat for w in self.wanted)
-        self.request < ~(row(a, server=self.server, holder=self.me, sent=self.now) for a in self.asking if a not in self.release)
+        self.request <~ (row(a, server=self.server, holder=self.me, sent=self.now) for a in self.asking if a not in self.release)
 
     @rule
     def gaining(self) -> None:
         # The term of a lease starts when we sent the request, so a delayed grant cannot extend it. A late or duplicate grant may belong to
         # a lease that this node has given back since. `given_up` rejects such a grant, even after a restart.
-        self.newest <= (
-            row(g, until=agg.max(g.sent + self.safe_s(g.term_s)), token=agg.argmax(g.token, g.sent + self.safe_s(g.term_s)))
-            for g in self.grant
-            if g.resource in self.wanted and g.token > self.given_up[g.resource].token
-        )
-        self.gained <= (row(n) for n in self.newest if n not in self.release and not any(h.until >= n.until for h in self.held(n)))
-        self.held < +-self.gained
+        self.newest <= (row(g, until=agg.max(g.sent + self.safe_s(g.term_s)), token=agg.argmax(g.token, g.sent + self.safe_s(g.term_s)))
+                        for g in self.grant if g.resource in self.wanted and g.token > self.given_up[g.resource].token)
+        self.gained <= (row(n) for n in self.newest
+                        if n not in self.release and not any(h.until >= n.until for h in self.held(n)))
+        self.held <+- self.gained
         # Compare with the clock in every tick. So a lease ends on time without any message, even if this node was paused.
         self.have <= (row(h) for h in self.held if self.now < h.until and h not in self.gained and h not in self.release)
         self.have <= (row(g) for g in self.gained if self.now < g.until)
@@ -200,13 +188,13 @@ class LeaseHolder(LeaseProtocol):
     def releasing(self) -> None:
         # Stop renewing the lease, and record its token on disk. The rule `gaining` removes the lease from `holding` in this tick, before
         # the server learns of the release.
-        self.wanted < -self.release
-        self.held < -self.release
+        self.wanted <- self.release
+        self.held <- self.release
         given = (row(h) for r in self.release for h in self.held(r))
         for h in given:
-            self.given_up < +-row(h)
-            self.returning < +-row(h)
+            self.given_up <+- row(h)
+            self.returning <+- row(h)
             # Send the giveback at once, and again at every beat until the server acknowledges it.
-            self.giveback < ~row(h, server=self.server, holder=self.me)
-        self.giveback < ~(row(x, server=self.server, holder=self.me) for b in self.beat for x in self.returning)
-        self.returning < -(row(x) for x in self.returned)
+            self.giveback <~ row(h, server=self.server, holder=self.me)
+        self.giveback <~ (row(x, server=self.server, holder=self.me) for b in self.beat for x in self.returning)
+        self.returning <- (row(x) for x in self.returned)

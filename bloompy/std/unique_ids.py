@@ -43,13 +43,13 @@ class UniqueIds(Bloom):
         assert [flake >> 12 & 1023 for flake in flakes] == [5, 5, 5]
     """
 
-    ask = interface.input("request")  # a request for an id
+    ask = interface.input("request")                  # a request for an id
     given = interface.output("request -> id: tuple")  # the id for a request of this tick
 
     counter = table("-> next: int", durable=True, default=1)  # the next unused number
-    place = scratch("request -> n")  # a request's position among the requests of this tick, from 0
-    granted = scratch("request -> number")  # the number that a request gets
-    last = scratch("-> number")  # the greatest number that is given out in this tick
+    place = scratch("request -> n")                           # a request's position among the requests of this tick, from 0
+    granted = scratch("request -> number")                    # the number that a request gets
+    last = scratch("-> number")                               # the greatest number that is given out in this tick
 
     @rule
     def ids(self) -> None:
@@ -58,7 +58,7 @@ class UniqueIds(Bloom):
         self.granted <= (row(p, number=not_below_clock(self.counter.next, self.now) + p.n) for p in self.place)
         self.given <= (row(g, id=(self.me, g.number)) for g in self.granted)
         self.last <= (agg.max(g.number) for g in self.granted)
-        self.counter < +-(x.number + 1 for x in self.last)
+        self.counter <+- (x.number + 1 for x in self.last)
 
 
 SEQUENCE_BITS = 12
@@ -103,12 +103,12 @@ class Snowflakes(Bloom):
     worker = param(0)
     epoch_s = param(1_577_836_800)
 
-    ask = interface.input("request")  # a request for an id
+    ask = interface.input("request")                # a request for an id
     given = interface.output("request -> id: int")  # the id for a request of this tick
 
     stamp = table("-> last: int", durable=True, default=0)  # the last stamp that was used; `snowflake` explains stamps
-    place = scratch("request -> n")  # a request's position among the requests of this tick, from 0
-    granted = scratch("request -> stamp")  # the stamp that a request gets
+    place = scratch("request -> n")                         # a request's position among the requests of this tick, from 0
+    granted = scratch("request -> stamp")                   # the stamp that a request gets
 
     def first_after(self, last: int, now: float) -> int:
         """Return the next stamp to use: the first stamp of the millisecond `now`, or `last + 1` if that is greater."""
@@ -121,4 +121,4 @@ class Snowflakes(Bloom):
         self.place <= (row(a, n=agg.rank(a.request)) for a in self.ask)
         self.granted <= (row(p, stamp=self.first_after(self.stamp.last, self.now) + p.n) for p in self.place)
         self.given <= (row(g, id=snowflake(g.stamp, self.worker)) for g in self.granted)
-        self.stamp < +-(agg.max(g.stamp) for g in self.granted)
+        self.stamp <+- (agg.max(g.stamp) for g in self.granted)

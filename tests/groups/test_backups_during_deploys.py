@@ -28,7 +28,7 @@ class Cents(programs.Store):
 
     @migration
     def in_cents(self):
-        self.item < +-((i.key, self.factor * i.value) for i in self.item)
+        self.item <+- ((i.key, self.factor * i.value) for i in self.item)
 
 
 class Seeded(programs.Store):
@@ -36,7 +36,7 @@ class Seeded(programs.Store):
 
     @bootstrap(once=True)
     def in_cents(self):
-        self.item < +-((i.key, self.factor * i.value) for i in self.item)
+        self.item <+- ((i.key, self.factor * i.value) for i in self.item)
 
 
 class Trigger(Bloom):
@@ -53,7 +53,7 @@ class Modular(programs.Store):
 
     @rule
     def convert(self):
-        self.item < +-((i.key, self.factor * i.value) for d in self.trigger.due for i in self.item)
+        self.item <+- ((i.key, self.factor * i.value) for d in self.trigger.due for i in self.item)
 
 
 class Configured(programs.Store):

@@ -35,12 +35,12 @@ class Docs(Wire):
 
     @rule
     def serve(self):
-        self.doc < +-((p.key, p.text) for p in self.put if p.text is not None)
-        self.doc < -((p.key,) for p in self.put if p.text is None)
-        self.doc < +-((f.no, int(f.text)) for f in self.fail)
+        self.doc <+- ((p.key, p.text) for p in self.put if p.text is not None)
+        self.doc <- ((p.key,) for p in self.put if p.text is None)
+        self.doc <+- ((f.no, int(f.text)) for f in self.fail)
         for f in self.fetch:
-            self.runs < +-(f.client, f.id, self.runs[f.client, f.id].times + 1)
-            self.said < ~(f.client, f.id, bytes(f.size))
+            self.runs <+- (f.client, f.id, self.runs[f.client, f.id].times + 1)
+            self.said <~ (f.client, f.id, bytes(f.size))
 
 
 class BatchedDocs(Docs):

@@ -18,8 +18,8 @@ class AsInTheManual(Bloom):
     def issue(self):
         for request in self.claim:
             token = max(self.counter.last + 1, int(self.now * 1_000_000))
-            self.counter < +-(token,)
-            self.claimed < ~(request.client, request.id, token)
+            self.counter <+- (token,)
+            self.claimed <~ (request.client, request.id, token)
 
 
 def next_id(node, now):
