@@ -146,6 +146,17 @@ def test_a_replica_that_cannot_apply_holds_few_votes(monkeypatch: pytest.MonkeyP
 
 
 @pytest.mark.slow
+def test_a_replica_that_was_abstaining_when_it_became_the_leader_still_votes() -> None:
+    """A leader gets no heartbeats that could end its abstention, so its own votes must not depend on that."""
+    group = simulated()
+    leader = group.elect()
+    leader.log._Acceptor__abstaining.insert((0.0,))
+    next(one for one in group.replicas if one is not leader).crash()
+    group.put("ann", "one", 1)
+    assert leader.program.kvs.store.rows() == {("one", 1)}
+
+
+@pytest.mark.slow
 def test_a_large_proposal_is_resent_seldom_but_in_time() -> None:
     group = simulated(election_s=5.0)
     leader, client = group.elect(), group.sim["ann"]
