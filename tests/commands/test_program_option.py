@@ -93,11 +93,11 @@ def test_a_policy_is_relative_to_the_configuration_even_if_the_working_directory
     assert entry.for_option(option) == f"{file.parent / 'mine.py'}:Fair"
 
 
-@pytest.mark.parametrize(("heading", "exit_code"), [("", 0), ("[mr]", 2)])
-def test_an_enclosing_section_gives_no_program(heading: str, exit_code: int, tmp_path: Path) -> None:
+@pytest.mark.parametrize("heading", ["", "[mr]"])
+def test_an_enclosing_section_gives_no_program(heading: str, tmp_path: Path) -> None:
     (tmp_path / "bloompy.toml").write_text(f'{heading}\nprogram = "{__name__}:Tuned"\n')
     result = serve("--config", f"{tmp_path}/bloompy.toml")
-    assert result.exit_code == exit_code
+    assert result.exit_code == 2
     assert "Tuned" not in result.stdout
     assert "line 2" in result.stderr
     assert "[mr.jobtracker]" in result.stderr

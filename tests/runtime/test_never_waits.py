@@ -15,6 +15,7 @@ from bloompy.commands.serving.launchers import free_addresses
 from bloompy.errors import ClientClosed, NodeStopped, TransportError, UsageError
 from bloompy.inspection.ui.cluster.poller import ClusterPoller, LiveClusterSource
 from bloompy.inspection.ui.run_page_serving import Shown, live_site
+from bloompy.runtime.calls.busy_notices import Withdrawal
 from bloompy.runtime.clients.blocking_client import LoopThread
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.runtime.clients.session import ClientSession
@@ -269,6 +270,7 @@ def test_an_async_client_refuses_calls_outside_its_block(kind, state, tmp_path):
 def test_a_peer_refuses_calls_before_its_start():
     peer = ProtocolPeer({"ping": "@to: str, no: int"}, MemoryNetwork().join("a"))
     arguments = {"request": "ping", "channel": "ping", "reply": "ping", "row": ("b", 1), "timeout_s": FOR_EVER_S, "callback": print}
+    arguments |= {"server": "b", "withdrawal": Withdrawal.of_session("a", 1)}
     harmless = ["connect_directly", "greeting_of", "is_running", "listen", "not_running_error", "on_unsendable", "receive", "refuse"]
     assert_all_refuse(peer, arguments, harmless, says="was never started")
 

@@ -345,6 +345,6 @@ def test_a_store_follows_its_columns_through_several_orders(tmp_path: Path) -> N
 def test_a_store_that_has_not_noted_where_the_key_is_refuses_to_guess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with Node(with_columns("akb")(), store=tmp_path / "s.db") as node:
         node.program.letters.insert(tuple("akb"))
-    monkeypatch.setattr("bloompy.runtime.stores.migration.table_renames._noted", lambda *arguments: None)
+    monkeypatch.setattr("bloompy.runtime.stores.migration.table_renames.note_about", lambda *arguments: None)
     with pytest.raises(StoreError, match="does not know the order"), Node(with_columns("akbn")(), store=tmp_path / "s.db"):
         pass
