@@ -108,10 +108,9 @@ class Untidy:
     """A job that uses and changes the state of its process."""
 
     side_files = ("stop",)
-    last_line = ""
 
     def map(self, offset, line):
-        Untidy.last_line = line
+        os.environ["LAST_LINE"] = line
         sys.path.append("of a task")
         Path("litter").touch()
         print("printed")
@@ -129,7 +128,7 @@ class Untidy:
 
 def test_each_task_has_a_process_of_its_own(maybe_sim, capsys):
     def own_state():
-        return os.getcwd(), list(sys.path), logging.root.level, list(logging.root.handlers), Untidy.map, Untidy.last_line, input_file()
+        return os.getcwd(), list(sys.path), logging.root.level, list(logging.root.handlers), Untidy.map, os.environ.get("LAST_LINE"), input_file()
 
     Path("stop").write_text("a")
     Path("more").write_text("rose\n" * 40)

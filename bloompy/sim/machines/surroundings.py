@@ -18,7 +18,8 @@ from bloompy.base.our_packages import OUR_PACKAGES
 class Surroundings:
     """The state that a real process has for itself. It is in force inside `with`, and keeps the changes that the process makes there.
 
-    That state is the working directory, `sys.stdout`, `sys.stderr`, `sys.path`, and the level and handlers of the root logger.
+    That state is the working directory, the environment variables, `sys.stdout`, `sys.stderr`, `sys.path`, and the level and handlers of
+    the root logger.
 
     Args:
         output: the file to which the process prints and logs.
@@ -36,6 +37,7 @@ class Surroundings:
         self._stdout: TextIO = self._output
         self._stderr: TextIO = self._output
         self._import_path = list(sys.path)
+        self._environment = dict(os.environ)
         self._handlers: list[logging.Handler] = [handler]
         self._level = logging.WARNING
 
@@ -55,6 +57,7 @@ class Surroundings:
         sys.stdout, self._stdout = self._stdout, sys.stdout
         sys.stderr, self._stderr = self._stderr, sys.stderr
         sys.path, self._import_path = self._import_path, sys.path
+        self._environment = _replace_environment(self._environment)
         logging.root.handlers, self._handlers = self._handlers, logging.root.handlers
         level, self._level = self._level, logging.root.level
         if level != self._level:  # Setting a level visits every logger of the interpreter.
@@ -64,3 +67,12 @@ class Surroundings:
         """Close the file of the output."""
         with suppress(ValueError):  # The process may have detached the stream from its file.
             self._output.close()
+
+
+def _replace_environment(variables: dict[str, str]) -> dict[str, str]:
+    """Make these the only environment variables, and return the previous ones."""
+    previous = dict(os.environ)
+    for name in previous.keys() - variables.keys():
+        del os.environ[name]
+    os.environ.update(variables.items() - previous.items())
+    return previous
