@@ -5,6 +5,7 @@ The data are a tenth of the size in those benchmarks. Each query counts with the
 
 from __future__ import annotations
 
+import os
 import statistics
 import tempfile
 from collections.abc import Callable
@@ -56,6 +57,8 @@ def ratio(query: Query, earlier: Path) -> float:
 
 
 if __name__ == "__main__":
+    # Otherwise, the earlier sources would be compiled in every run, while ours may have their bytecode already.
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     with earlier_sources() as release, tempfile.TemporaryDirectory() as data:
         for benchmark, queries in write_queries(Path(data)).items():
             print(f"{benchmark}: {statistics.geometric_mean(ratio(query, release) for query in queries):.2f}", flush=True)
