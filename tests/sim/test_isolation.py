@@ -123,6 +123,8 @@ ALLOWED = {
     "runtime/transports/connections/link_watch.py", "runtime/transports/connections/transfer_progress.py",  # the same
     "runtime/transports/connections/dialing.py", "runtime/transports/listening.py", "runtime/transports/loopback_names.py",  # real host names
     "runtime/transports/own_account.py", "runtime/transports/user_secret.py", "runtime/transports/encryption/secret_tls.py",  # real accounts and networks
+    "runtime/transports/connections/receive_budget.py", "runtime/transports/connections/send_budget.py",  # the buffers of real sockets
+    "runtime/param_comparison.py",  # asks other members over real sockets
     "runtime/transports/peer_reports.py",  # runs on the event loop that it is given
     "runtime/observing/disk_watch.py", "runtime/stores/store_lock.py",  # real disks
     "runtime/callback_runner.py", "engine/coroutine_callbacks.py",  # start callbacks in a real loop; a simulation has its own

@@ -1,7 +1,8 @@
 """Finds the code that loads something on first use, and reports when such a load has finished.
 
-    if self.model is None:
-        self.model = load("model.bin")
+    def map(self, offset, line):
+        if self.model is None:
+            self.model = load("model.bin")
 
 A *lazy load* tests a variable and then assigns it, and in between it calls something, but reads no argument of its function other than
 `self`. Its value is thus the same whichever record comes first, unlike that of `if self.header is None: self.header = line`.
