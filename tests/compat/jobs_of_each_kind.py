@@ -5,6 +5,7 @@ The previous release runs this script, too, both as a client of today's servers 
 
 from __future__ import annotations
 
+import gzip
 import os
 import subprocess
 import sys
@@ -70,6 +71,9 @@ def main(jobtracker: str) -> None:
         run_flows(client)
         Path("records.jsonl").write_text('{"city": "Bonn", "price": 2}\n' * 2)
         run_flow_of_records(client, "records.jsonl")
+        # The reader of a compressed file carries the check for a line of totals.
+        Path("records.jsonl.gz").write_bytes(gzip.compress(Path("records.jsonl").read_bytes()))
+        run_flow_of_records(client, "records.jsonl.gz")
         if find_spec("pyarrow"):
             import pyarrow.parquet
 

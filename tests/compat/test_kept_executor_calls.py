@@ -1,10 +1,11 @@
 """An executor's call and its outcome, as 0.4.0 sends them, stay readable. Both end with parts that earlier releases ignore.
 
-The samples in `calls/` are `packed(partial(pow, 2, 3), MachineNeeds(("USERS_KEPT_RATE",), (60, 60))).data`, and `outcome_of` that.
+The samples of 0.4.0 in `calls/` are `packed(partial(pow, 2, 3), MachineNeeds(("USERS_KEPT_RATE",), (60, 60))).data`, and `outcome_of` that.
 """
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -29,3 +30,10 @@ def test_a_kept_call_runs_once_its_needs_are_met(monkeypatch: pytest.MonkeyPatch
     assert "lacks your time zone" in str(outcome()[1])
     monkeypatch.setattr(machine_needs, "time", SimpleNamespace(timezone=60, altzone=60))
     assert outcome() == (8, None)
+
+
+@pytest.mark.skipif(sys.version_info[:2] != (3, 15), reason="the sample contains bytecode of Python 3.15")
+def test_a_kept_call_with_lazy_imports_runs() -> None:
+    """The call returns `rgb_to_hsv(1, 0, 0)`, imported lazily. A branch that it doesn't take uses a lazy import of a missing package."""
+    outcome = outcome_of((CALLS / "lazy-imports-37a2c1e.bin").read_bytes(), Path.cwd())
+    assert unpacked(outcome, ()) == ((0, 1, 1), None)
