@@ -155,8 +155,9 @@ class Recorder:
                 moved = self._table_changes(batch, tick)
                 changes = plain_changes(batch.changes)
                 self._given.update(batch.events)
+            evaluator = self._machine.evaluator
             for name in self._carried_scratches:
-                if rows := self._machine.evaluator.read(name):
+                if rows := evaluator.read(name):
                     carried = {**(carried or {}), name: (*rows.values(),)}
             events = batch.events
             notes, self._notes = self._notes, []

@@ -100,10 +100,11 @@ class Backlog:
 
     def put(self, channel: str, rows: list[PlainRow], size_bytes: int, peer: str) -> None:
         """Add messages that have just arrived, as `Mailbox.put` does."""
-        self._add(peer, channel, rows, size_bytes // (len(rows) or 1), self._machine.clock())
+        self._add(peer, channel, rows, size_bytes, self._machine.clock())
 
-    def _add(self, peer: str, channel: str, rows: list[PlainRow], row_bytes: int, arrived_at: float) -> None:
+    def _add(self, peer: str, channel: str, rows: list[PlainRow], size_bytes: int, arrived_at: float) -> None:
         if rows:
+            row_bytes = size_bytes // len(rows)
             lane = self._lanes.setdefault(address_of_peer(peer), _Lane())
             lane.messages += [_Message(channel, row, row_bytes, next(self._numbers), arrived_at) for row in rows]
             self.size += len(rows)
@@ -148,10 +149,10 @@ class Backlog:
         # We don't know when each of them arrived, and an earlier time only makes expiries wait longer.
         arrived_at = min(machine.clock(), machine.timetable.input_waits_since, machine.queue_waits_since)
         stays: list[bool] = []
-        for channel, rows, row_bytes, peer in self._mailbox.remove_received():
+        for channel, rows, size_bytes, peer in self._mailbox.remove_received():
             stays += repeat(not peer, len(rows))
             if peer:
-                self._add(peer, channel, rows, row_bytes, arrived_at)
+                self._add(peer, channel, rows, size_bytes, arrived_at)
         machine.keep_places(iter(stays))
         for callback in self._barriers.remove_all():
             self.add_barrier(callback)
