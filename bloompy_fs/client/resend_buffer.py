@@ -13,20 +13,20 @@ from typing import BinaryIO
 from bloompy.base.file_errors import naming_file
 from bloompy.base.os_compat import portable_os
 
-_MEMORY_BYTES = 8 * 1024 * 1024
+MEMORY_BYTES = 8 * 1024 * 1024
 
 
 class ResendBuffer:
     """Keeps the bytes that a writer has sent, but has not yet committed at the NameNode.
 
-    Up to `_MEMORY_BYTES` stay in memory. A larger buffer moves to a temporary file.
+    Up to `memory_bytes` stay in memory. A larger buffer moves to a temporary file.
     """
 
     copies_data = True
     """Whether `add` does anything."""
 
-    def __init__(self) -> None:
-        self._file = tempfile.SpooledTemporaryFile(max_size=_MEMORY_BYTES)  # noqa: SIM115  # `close` closes it
+    def __init__(self, memory_bytes: int = MEMORY_BYTES) -> None:
+        self._file = tempfile.SpooledTemporaryFile(max_size=memory_bytes)  # noqa: SIM115  # `close` closes it
         self._start = 0  # the file offset of the first buffered byte
 
     def add(self, position: int, data: memoryview) -> None:

@@ -6,6 +6,7 @@ A server carries out an HTTP request through a client that acts as the request's
 from __future__ import annotations
 
 import asyncio
+import weakref
 from collections import OrderedDict
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
@@ -48,6 +49,8 @@ class UserClient(AsyncClient):
         user: the user and groups that the client acts as.
         namenode: the NameNode that runs in this event loop, if any. The client reaches that NameNode without a connection.
     """
+
+    _resend_memory_bytes = 256 * 1024  # A server runs many uploads at once.
 
     def __init__(self, namenodes: Groups, secret: Secret, user: User, namenode: Node[Any] | None) -> None:
         super().__init__(namenodes, secret, timeout_s=TIMEOUT_S, user=user.name, groups=user.groups)
@@ -154,12 +157,13 @@ class PooledClient:
     def __exit__(self, *exception: object) -> None:
         self.used -= 1
 
-    async def pieces(self, body: Pieces) -> Pieces:
-        """Yield the pieces of a response body that the client streams. The client counts as in use until the body ends."""
-        with self:
-            async with aclosing(body):
-                async for piece in body:
-                    yield piece
+    def keep_for(self, body: Pieces) -> None:
+        """Count the client as in use for as long as a response body that it streams exists.
+
+        A `with` block in the generator would begin too late, because a download may have to wait for its turn before its first piece.
+        """
+        self.__enter__()
+        weakref.finalize(body, self.__exit__)
 
 
 class UserClientPool:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from attrs import evolve
-
 from bloompy.runtime.machine import current_machine
 from bloompy.runtime.transports.credentials import Secret
 from bloompy.runtime.web.messages import HttpRequest, HttpResponse
@@ -56,10 +54,10 @@ class DataNodeWebHandler(UserClientPool):
             pooled = await self.of(user)
             with pooled as fs:
                 response: HttpResponse = await operation.answer(fs, path, request, **values)
-            if isinstance(response.body, bytes):
-                return response
             # A streamed body is read after this method returns, so the pool must keep the client open for longer.
-            return evolve(response, body=pooled.pieces(response.body))
+            if not isinstance(response.body, bytes):
+                pooled.keep_for(response.body)
+            return response
         except ClientGone:
             raise
         except (RemoteException, OSError, ValueError) as error:

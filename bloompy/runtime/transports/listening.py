@@ -72,7 +72,7 @@ def host_to_bind(host: str, port: int, *, authenticates: bool, option: str, addr
     return host
 
 
-async def create_server(protocol: Callable[[], asyncio.Protocol], host: str, port: int, **options: Any) -> asyncio.Server:
+async def create_server(protocol: Callable[[], asyncio.BaseProtocol], host: str, port: int, **options: Any) -> asyncio.Server:
     """Do what asyncio's `create_server` does, but only at `addresses_to_bind`, and with the same port for all even if `port` is 0."""
     ip_addresses = None if host == ALL_INTERFACES else addresses_to_bind(host)
     listen = partial(asyncio.get_running_loop().create_server, protocol, ip_addresses, **options)

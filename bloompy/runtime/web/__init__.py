@@ -4,7 +4,7 @@ Where to begin:
 
 - `server.py` listens, and calls a handler with each request.
 - `messages.py` defines requests and responses, and `request_body.py` streams the body of a request.
-- `connection.py` speaks HTTP on one connection, and `https.py` adds TLS.
+- `connection.py` speaks HTTP on one connection, and `https.py` adds TLS. `transfer_room.py` lets large transfers take turns.
 - `access_control.py` decides which requests are allowed.
 
 This package must not know what is served. The handlers are in `bloompy/inspection/ui`, in `bloompy/inspection/monitoring` and in the

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import getpass
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import ExitStack, closing
 from math import inf
 from pathlib import Path
 from typing import Any
@@ -13,8 +13,9 @@ import pytest
 
 from bloompy.commands.serving.launchers import wait_for
 from bloompy.runtime.ticks.request_queue import RequestQueue
+from bloompy.runtime.transports.connections import receive_budget
 from bloompy_fs.dataport.hdfs_messages import ASKED, MESSAGES
-from bloompy_fs.dataport.protobuf import part_at
+from bloompy_fs.dataport.protobuf import delimited, part_at
 from bloompy_fs.hdfs import leader_check, rpc_server
 from bloompy_fs.testing import HdfsCluster
 from tests.fs.hdfs import hadoop
@@ -113,6 +114,69 @@ def test_further_calls_wait_at_the_client(
         assert len(overload.dropped) == taken
         overload.times = 0
         assert sorted(next_success(hand) for _ in range(20)) == list(range(20))
+
+
+def send_large_mkdirs(hand: ByHand, number: int, path: str, missing_bytes: int = 0) -> None:
+    """Send a call of 70 kB, or all but its end."""
+    parts = (
+        MESSAGES["Call"].encode(kind=2, op=0, number=number, client=hand.client),
+        MESSAGES["Method"].encode(name="mkdirs", protocol="x" * 70_000, version=1),
+        ASKED["mkdirs"].encode(src=path, permission={"bits": 0o755}, parents=True),
+    )
+    frame = b"".join(map(delimited, parts))
+    hand.socket.sendall(len(frame).to_bytes(4, "big") + frame[: len(frame) - missing_bytes])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first_client", ["is answered", "leaves", "stalls"])
+def test_large_calls_take_turns(first_client: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(rpc_server, "_LARGE_CALLS_BYTES", 100_000)
+    monkeypatch.setattr(receive_budget, "SAMPLE_S", 0.01)
+    overload = Overload(monkeypatch, times=inf)
+    with HdfsCluster(1) as cluster, ExitStack() as stack:
+        first, second, modest = hands = [ByHand(cluster.hdfs[0]) for _ in range(3)]
+        for hand in hands:
+            stack.enter_context(hand.socket)
+        send_large_mkdirs(first, 1, "/busy-first")
+        overload.wait_for_resends()
+        send_large_mkdirs(second, 1, "/busy-second")
+        overload.wait_for_resends()
+        assert "exception" not in modest.call(1, "getFileInfo", src="/")
+        assert len(overload.dropped) == 1
+        if first_client == "leaves":
+            first.socket.close()
+        overload.times = 0
+        assert next_success(second) == 1
+        if first_client != "leaves":
+            assert next_success(first) == 1
+        if first_client == "stalls":
+            send_large_mkdirs(first, 2, "/stalled", missing_bytes=1)
+            assert "exception" not in modest.call(2, "getFileInfo", src="/")
+        send_large_mkdirs(second, 2, "/again")
+        assert next_success(second) == 2
+        if first_client == "stalls":
+            assert first.take(1) == b""
+
+
+@pytest.mark.slow
+def test_unread_replies_are_bounded_for_the_whole_port(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each reply is padded to more than the kernel can hold."""
+    monkeypatch.setattr(rpc_server, "_UNSENT_BYTES", 100_000)
+    unsent_bytes = {}
+    write = rpc_server._RpcConnection._write
+
+    def write_long(connection: Any, header: bytes, body: bytes = b"") -> None:
+        write(connection, header, body + bytes(10_000_000))
+        unsent_bytes[connection] = sum(other.queued_bytes for other in connection._port._connections)
+
+    with HdfsCluster(1) as cluster, ExitStack() as stack:
+        monkeypatch.setattr(rpc_server._RpcConnection, "_write", write_long)
+        for number in range(4):
+            hand = ByHand(cluster.hdfs[0])
+            stack.enter_context(hand.socket)
+            send_mkdirs(hand, 1, f"/{number}")
+        wait_for(lambda: len(unsent_bytes) == 4, "the replies")
+        assert 0 < max(unsent_bytes.values()) <= 10_000_100
 
 
 def test_the_calls_of_a_client_that_has_left_stop_waiting(cluster: HdfsCluster, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -14,6 +14,7 @@ from bloompy.runtime.event_loop_factory import run
 from bloompy.runtime.web import connection, server
 from bloompy.runtime.web.messages import HttpRequest, HttpResponse, Pieces, text
 from bloompy.runtime.web.server import WebServer
+from bloompy.runtime.web.transfer_room import DOWNLOAD_BYTES, UPLOAD_BYTES
 
 UPLOAD = b"PUT /upload HTTP/1.0\r\nHost: localhost\r\nContent-Length: 6\r\n\r\none"
 DOWNLOAD = b"GET /%d HTTP/1.0\r\nHost: localhost\r\n\r\n"
@@ -48,6 +49,8 @@ class Site:
         self._requests += 1
         if request.path == "/denied":
             return text("no", 401)
+        if request.path.startswith("/whole"):
+            return HttpResponse(bytes(int(request.path.removeprefix("/whole"))) + b"onetwo")
         return HttpResponse(await request.body.whole() if request.method == "PUT" else pieces())
 
     def _run_until(self, condition: Callable[[], object] = lambda: True) -> None:
@@ -77,7 +80,7 @@ class Site:
         """Continue a transfer. Return True if it is complete, and False if the connection was reset."""
         response = bytearray()
         with client, suppress(ConnectionError):
-            if request == UPLOAD:
+            if request.startswith(b"PUT"):
                 client.sendall(b"two")
             while piece := self._loop.run_until_complete(self._loop.sock_recv(client, 2**20)):
                 response += piece
@@ -143,6 +146,54 @@ def test_strangers_do_not_displace_a_paused_transfer(site: Site, transfer: bytes
     for _ in range(10):
         site.begin(b"")
     assert site.finish(client, transfer)
+
+
+LARGE_UPLOAD = b"PUT /upload HTTP/1.0\r\nHost: localhost\r\nContent-Length: 70006\r\n\r\n" + bytes(70_000) + b"one"
+LARGE_TRANSFERS = [pytest.param(LARGE_UPLOAD, UPLOAD_BYTES, id="upload"), pytest.param(DOWNLOAD % 1_000, DOWNLOAD_BYTES, id="download")]
+
+
+def site_with_room(stack: ExitStack, monkeypatch: pytest.MonkeyPatch, limit: str, size_bytes: int) -> Site:
+    monkeypatch.setattr(server, limit, size_bytes)
+    return Site(stack)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("transfer", "size_bytes"), LARGE_TRANSFERS)
+@pytest.mark.parametrize(("pause_s", "completes"), [(0, [True] * 3), (15, [False, True, True])])
+def test_large_transfers_take_turns(transfer, size_bytes, pause_s, completes, monkeypatch):
+    with ExitStack() as stack:
+        site = site_with_room(stack, monkeypatch, "_TRANSFER_BYTES", 2 * size_bytes)
+        clients = [site.begin(transfer) for _ in range(3)]
+        assert sorted(other._room.is_waiting for other in site.server.connections) == [False, False, True]
+        assert site.finish(site.begin(UPLOAD), UPLOAD), "a small request needs no room"
+        site.wait(pause_s)
+        assert [site.finish(client, transfer) for client in clients] == completes
+        assert site.server.transfer_budget._used_bytes == 0
+
+
+@pytest.mark.slow
+def test_unread_responses_make_room_for_new_ones(monkeypatch):
+    request = b"GET /whole20000000 HTTP/1.0\r\nHost: localhost\r\n\r\n"
+    with ExitStack() as stack:
+        site = site_with_room(stack, monkeypatch, "_UNSENT_BYTES", 15_000_000)
+        clients = []
+        for _ in range(3):
+            clients.append(site.begin(request))
+            site.wait(3)
+        assert [site.finish(client, request) for client in clients] == [False, False, True]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("body", [b"", b"onetwo"])
+def test_only_some_pipelined_requests_wait(site, body):
+    request = b"PUT /upload HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
+    client = site.begin(b"")
+    client.sendall(request * 500)
+    responses = b""
+    while piece := site._loop.run_until_complete(site._loop.sock_recv(client, 2**20)):
+        responses += piece
+    assert responses.count(b"200 OK") == 1 + connection._MAX_QUEUED
+    assert responses.endswith(b"Connection: close\r\n\r\n" + body)
 
 
 def test_a_transfer_ends_cleanly_after_its_socket_is_closed() -> None:
