@@ -35,7 +35,7 @@ def _start_params(cls: type[Bloom]) -> Iterator[tuple[str, Param]]:
                     yield f"{name}.{inner_name}", inner
 
 
-def draw_start_params(program: Bloom, has_store: bool) -> None:
+def draw_start_params(program: Bloom, has_store: bool, is_first: bool = False) -> None:
     """Draw a value for each unset start param. A program that has ticked, or that another node runs, keeps its values."""
     machine = machine_of(program)
     if machine.step or machine.on_stage is not None:
@@ -43,7 +43,7 @@ def draw_start_params(program: Bloom, has_store: bool) -> None:
     drawn = {}
     for name, declared in unset_start_params(program).items():
         assert declared.draw is not None
-        drawn[name] = declared.draw(NodeStart(_owner_of(program, name), has_store))
+        drawn[name] = declared.draw(NodeStart(_owner_of(program, name), has_store, is_first, machine.clock()))
     set_params(program, drawn)
 
 

@@ -16,8 +16,11 @@ Tokens are from Kleppmann, "How to do distributed locking" (2016), and Burrows, 
 sequencers.
 """
 
+from math import inf
+
 from bloompy import Bloom, agg, channel, interface, param, periodic, row, rule, scratch, table
 from bloompy.language.declarations.hooks import hook
+from bloompy.language.declarations.params import start_param
 from bloompy.std.clock_floor import not_below_clock
 
 
@@ -43,11 +46,14 @@ class LeaseServer(LeaseProtocol):
     A lease is on disk before the grant is sent, and each new holder gets a higher token. A holder that asks again before its lease expires
     renews the lease, and keeps its token. When a lease has expired, the next node that asks gets the resource.
 
-    Tokens keep up with the clock, so they still grow after a restore. A backup lacks the later leases, however, so wait for `term_s`
-    before you start a restored server, unless a `Fence` protects the resource.
+    A server can't tell whether its store has been restored from a backup, which would lack the later leases. So for `term_s` after a
+    restart, it only renews the leases that it knows, and grants no new ones. Tokens keep up with the clock, so they still grow after a
+    restore. A simulated restart is never a restore, and causes no such wait.
     """
 
     term_s = param(10.0)
+    # When this process started with the store of an earlier one.
+    __restarted_at = start_param(-inf, lambda start: -inf if start.is_first else start.now)
 
     # The latest lease of a resource, which ends at `until`. The row stays after that, so that the next token is higher.
     lease = table("resource -> holder: str, token: int, until: float", durable=True, default=("", 0, 0.0))
@@ -63,8 +69,11 @@ class LeaseServer(LeaseProtocol):
         self.renewed <= (row(x) for r in self.request for x in self.lease(r.resource, holder=r.holder)
                          if x.until > self.now and not self.giveback(resource=x.resource, holder=x.holder, token=x.token))
         # A resource without a running lease goes to one requester. Other requesters get no reply, and will ask again.
+        # A lease that a restored store lacks was granted before the restart, so it has ended one term later. Renewals needn't wait: a lease
+        # that still runs here can have passed on only if its holder has given it back, and that holder never accepts the token again.
         self.first <= (row(r, holder=agg.choose(r.holder)) for r in self.request
-                       if not any(x.until > self.now for x in self.lease(r.resource)))
+                       if not any(x.until > self.now for x in self.lease(r.resource))
+                       and not 0 <= self.now - self.__restarted_at < self.term_s)
         self.taken <= (row(f, token=not_below_clock(self.lease[f].token + 1, self.now)) for f in self.first)
         self.granted <= self.renewed
         self.granted <= self.taken
@@ -101,6 +110,7 @@ class LeaseHolder(LeaseProtocol):
     - No two nodes hold a resource at the same time. Messages may be lost, late or repeated, and nodes may crash or be cut off.
     - Each new holder gets a higher token, even after the server has crashed or has been restored from a backup.
     - If a holder stops responding, its lease ends after at most `term_s`. A waiting node gets the resource up to `renew_s` later.
+      After a restart of the server, it may have to wait for up to `term_s` more.
 
     Limits:
 

@@ -171,6 +171,7 @@ def test_leases_survive_kill_9_of_all_leaders(tmp_path: Path) -> None:
         with Node(a, "127.0.0.1:0", store=tmp_path / "a.db"), Node(b, "127.0.0.1:0", store=tmp_path / "b.db"):
             a.want.insert(*RESOURCES)
             until(lambda: len(a.held) == len(RESOURCES))
+            tokens = {lease.resource: lease.token for lease in a.held}
             leaders = until(lambda: len(current := leaders_of(address)) == 2 and current)
             for leader in leaders:
                 os.kill(service.servers[leader].process.pid, signal.SIGKILL)
@@ -179,9 +180,9 @@ def test_leases_survive_kill_9_of_all_leaders(tmp_path: Path) -> None:
             # Only a new leader can answer a request that was sent after the kill.
             killed_at = time.time()
             until(lambda: all(lease.until > killed_at + a.safe_s(3600) for lease in a.held) and b.held)
-            assert {(lease.resource, lease.token) for lease in a.held} == {(resource, 1) for resource in RESOURCES}
+            assert {lease.resource: lease.token for lease in a.held} == tokens
             assert [lease.resource for lease in b.held] == ["free"]
             a.release.insert(*RESOURCES)
             until(lambda: len(b.held) == len(RESOURCES) + 1)
-            assert {b.held.get(resource).token for resource in RESOURCES} == {2}
+            assert all(b.held.get(resource).token > tokens[resource] for resource in RESOURCES)
             assert not a.held

@@ -71,10 +71,14 @@ class NodeStart(NamedTuple):
     Attributes:
         program: the instance, or its inner module that declares the param. Read other params from it.
         has_store: whether the node has a store.
+        is_first: whether nothing suggests an earlier start: the store is new, and the node neither joins a group nor adopts a place in one.
+        now: the time on the node's clock.
     """
 
     program: Any
     has_store: bool
+    is_first: bool
+    now: float
 
 
 def start_param[T](default: T, draw: Callable[[NodeStart], T]) -> T:

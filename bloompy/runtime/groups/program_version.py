@@ -49,7 +49,8 @@ class ProgramVersion(NamedTuple):
         # Each member draws other values for its start params. That does not make it another version.
         defaults = {name: declared.default for name, declared in unset_start_params(program).items()}
         parameters = {**machine_of(program).environment.parameters, **defaults}
-        params = tuple(sorted((name, value_checksum(value)) for name, value in parameters.items() if name != PLACE))
+        names = sorted(name for name in parameters if name != PLACE and not name.endswith(_RESTART))
+        params = tuple((name, value_checksum(parameters[name])) for name in names)
         return cls(rules_checksum(type(program)), params, _checksum(program.me))
 
     @property
@@ -76,6 +77,9 @@ def has_other_address(own: tuple[int, ...], other: tuple[int, ...]) -> bool:
 
 _CLOCK_FLOOR = re.compile(r"not_below_clock\((.*?), self\.now\)")
 """The checksum leaves out this call in `LeaseServer` and `UniqueIds`, so that the logs of input which they once wrote still open."""
+_RESTART = "_LeaseServer__restarted_at"
+_WAIT_AFTER_RESTART = re.compile(rf" if not 0 <= self\.now - self\.[\w.]*{_RESTART} < self\.[\w.]*term_s")
+"""The same goes for this param and this condition. The times in such a log are before the restart, so the condition holds for them."""
 
 
 @cached_per_class
@@ -94,6 +98,7 @@ def _lines(program: type[Bloom]) -> Iterator[str]:
             yield f"{collection.kind} {collection.name} {columns} {settings}"
     for rule in written.rules:
         text = _CLOCK_FLOOR.sub(r"\1", rule_text(rule, written))
+        text = _WAIT_AFTER_RESTART.sub("", text)
         yield f"{rule.kind} {rule.module} {syntax_text(text)}"
     if (shape := shape_of(program)) is not None:
         yield from (*shape.by, *shape.everywhere)
