@@ -72,14 +72,11 @@ class MemberStart:
                 self.peers += [member for member in neighbours_of(layout, partition) if member not in self.peers]
 
     def compare_params(self, node: Node[Any], deploy: bool) -> None:
-        """Keep the member's node from serving with other params than the rest of its group.
-
-        The replicas of a single partition may differ in public params, because only the leader uses them, and the status shows that.
-        """
+        """Keep the member's node from serving with other params than the rest of its group."""
         cls = type(self._program)
         layout = layout_of(self._program.me) or ()
         members = {member for partition in layout for member in partition} - {self.address}
-        if members and (names := compared_names(single_node_class(cls), only_private=len(layout) == 1)):
+        if members and (names := compared_names(single_node_class(cls), only_private=False)):
             rules = rules_checksum(cls)
             ParamComparison(node, names, members, lambda address, _: address in node.about.members(), deploy=deploy, rules=rules)
 

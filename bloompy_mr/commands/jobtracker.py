@@ -30,7 +30,7 @@ from bloompy_mr.credentials import ClusterSecret, tls_in
 @click.option(
     "--adopt", is_flag=True, help="Accept a store that had another --program, or a log that an earlier release wrote with other options."
 )
-@click.option("--deploy", is_flag=True, help="With --group: start although the others have other values for your private params.")
+@click.option("--deploy", is_flag=True, help="With --group: start although the others have other values for your params.")
 @click.option("--expiry-s", default=10.0, show_default=True, help="Consider a TaskTracker lost after this long without a heartbeat.")
 @click.option(
     "--submitter", "submitters", multiple=True, metavar="NAME",

@@ -95,7 +95,7 @@ def members(kind, tmp_path):
         yield Members(kind, tmp_path, stack)
 
 
-CHANGEABLE = [("partitions", "fee"), ("partitions", "key"), ("replicas", "key"), ("ReplicatedState", "key")]
+CHANGEABLE = [("partitions", "fee"), ("partitions", "key"), ("replicas", "fee"), ("replicas", "key"), ("ReplicatedState", "key")]
 DECISIVE = [("ReplicatedState", "cents")]
 OF_FILES = [("NameNode partitions", "key"), ("NameNode replicas", "key")]
 
