@@ -13,6 +13,14 @@ from bloompy_paxos.quorums import LOWEST
 from bloompy_paxos.rules.messages import Messages
 
 
+def vote_for_proposals(self: Acceptor) -> None:
+    """Add the rules of phase 2b to a rule method. A subclass may call this under a condition, because not voting is always safe."""
+    # Vote only for proposals in the highest ballot, so that no vote breaks a promise. The answer `p2b` is sent only after the vote is
+    # fsynced.
+    self.vote <+- (row(m) for m in self.p2a(ballot=self.floor.ballot))
+    self.p2b <~ (row(m, acceptor=self.me) for m in self.p2a(ballot=self.floor.ballot))
+
+
 class Acceptor(Messages):
     """Answers requests for promises (phase 1b) and requests for votes (phase 2b)."""
 
@@ -20,8 +28,6 @@ class Acceptor(Messages):
     promised = table("-> ballot: tuple", durable=True, default=LOWEST)
     # The latest vote of this acceptor in a slot: it has accepted `value` in `ballot`.
     vote = table("slot: int -> ballot: tuple, value: tuple", durable=True)
-    # While this table has a row, the acceptor ignores proposals, which is always safe. `wings/abstention.py` fills it.
-    __abstaining = table("-> time: float")
 
     # A heartbeat that has arrived in this tick from this node's own group.
     hail = scratch("leader, ballot, no, slot, sent")
@@ -75,11 +81,7 @@ class Acceptor(Messages):
 
     @rule
     def phase_2b(self) -> None:
-        # Vote only for proposals in the highest ballot, so that no vote breaks a promise. The answer `p2b` is sent only after the vote is
-        # fsynced.
-        if not self.__abstaining:
-            self.vote <+- (row(m) for m in self.p2a(ballot=self.floor.ballot))
-            self.p2b <~ (row(m, acceptor=self.me) for m in self.p2a(ballot=self.floor.ballot))
+        vote_for_proposals(self)
 
     @invariant
     def votes_keep_promises(self) -> None:

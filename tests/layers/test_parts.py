@@ -34,6 +34,8 @@ def mentions(program, owner, function):
     tree = tree_of(function)
     heads = [node.value.left for node in ast.walk(tree) if isinstance(node, ast.Expr) and isinstance(node.value, ast.Compare)]
     for node in ast.walk(tree):
+        if isinstance(node, ast.Expr) and (call := re.fullmatch(r"(\w+)\(self\)", ast.unparse(node))):
+            yield from mentions(program, owner, function.__globals__[call[1]])
         if not isinstance(node, ast.Attribute) or ast.unparse(node.value) not in ("self", "super()"):
             continue
         attribute = f"_{owner.__name__}{node.attr}" if re.fullmatch(r"__.*[^_]", node.attr) else node.attr

@@ -10,6 +10,7 @@ resends its proposals until the replica has caught up. Catching up needs no vote
 from math import inf
 
 from bloompy import agg, rule, scratch, table
+from bloompy_paxos.rules.acceptor import vote_for_proposals
 from bloompy_paxos.rules.wings.catchup import CatchUp
 
 UNAPPLIED_BYTES = 32_000_000
@@ -23,11 +24,19 @@ class Abstention(CatchUp):
 
     # When this node has last weighed its votes.
     __weighed = table("-> time: float", default=-inf)
+    # This node last found its votes too large at `time`, and ignores proposals until the row is deleted.
+    __abstaining = table("-> time: float")
 
     # A heartbeat says that the log is decided up to `slot`, and this node weighs its votes up to there.
     __weighing = scratch("slot")
     # The size of these votes.
     __unapplied = scratch("-> size_bytes", default=0)
+
+    @rule
+    def phase_2b(self) -> None:
+        # Ignoring a proposal is always safe.
+        if not self.__abstaining:
+            vote_for_proposals(self)
 
     @rule
     def __abstaining_while_behind(self) -> None:
@@ -37,11 +46,7 @@ class Abstention(CatchUp):
         self.__weighed <+- (self.now for w in self.__weighing)
         self.__unapplied <= (agg.sum(len(v.value[1]) + VOTE_BYTES) for w in self.__weighing for v in self.vote
                              if self.applied.slot < v.slot <= w.slot)
-        # The acceptor owns the table with the verdict. mypy does not know mangled names.
-        self._Acceptor__abstaining <+- (self.now for u in self.__unapplied  # type: ignore[attr-defined]
-                                        if u.size_bytes > UNAPPLIED_BYTES)
+        self.__abstaining <+- (self.now for u in self.__unapplied if u.size_bytes > UNAPPLIED_BYTES)
         # Vote again when enough slots are applied. A node that has caught up no longer weighs.
-        self._Acceptor__abstaining <- (a for w in self.__weighing for a in self._Acceptor__abstaining  # type: ignore[attr-defined]
-                                       if self.__unapplied.size_bytes <= UNAPPLIED_BYTES)
-        self._Acceptor__abstaining <- (a for h in self.hail for a in self._Acceptor__abstaining  # type: ignore[attr-defined]
-                                       if h.slot <= self.applied.slot + self.window)
+        self.__abstaining <- (a for w in self.__weighing for a in self.__abstaining if self.__unapplied.size_bytes <= UNAPPLIED_BYTES)
+        self.__abstaining <- (a for h in self.hail for a in self.__abstaining if h.slot <= self.applied.slot + self.window)

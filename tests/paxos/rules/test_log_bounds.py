@@ -150,7 +150,7 @@ def test_a_replica_that_was_abstaining_when_it_became_the_leader_still_votes() -
     """A leader gets no heartbeats that could end its abstention, so its own votes must not depend on that."""
     group = simulated()
     leader = group.elect()
-    leader.log._Acceptor__abstaining.insert((0.0,))
+    leader.log._Abstention__abstaining.insert((0.0,))
     next(one for one in group.replicas if one is not leader).crash()
     group.put("ann", "one", 1)
     assert leader.program.kvs.store.rows() == {("one", 1)}
