@@ -34,7 +34,8 @@ def save_jobs(saved: Path, client_sources: list[str]) -> None:
 
     def save_job(job: Any) -> None:
         folder = saved / f"{job.jobid:02}"
-        shutil.copytree(WORK, folder / "before", ignore=shutil.ignore_patterns("__pycache__"))
+        # Another process may be creating the lock file of a temporary directory, whose draft `owners.*` vanishes at once.
+        shutil.copytree(WORK, folder / "before", ignore=shutil.ignore_patterns("__pycache__", "owners.*"))
         for part in ("code", "settings", "signature"):
             (folder / part).write_bytes(getattr(job, part))
 
