@@ -67,8 +67,8 @@ def ui(
     see what would have happened. TEST may also name a simulation or a program. bloompy imports the file, which runs its code.
 
     For a running cluster (--connect), the page is read-only, and shows the leader, the nodes that are down, and each node's tables. If the
-    cluster has a secret, open the printed address, which contains an access key. With --listen 0.0.0.0:8080, other machines can open the
-    page too, if they have that key.
+    cluster has a secret, open the printed address, which contains an access key. With --listen 0.0.0.0:8080 and --tls, other machines can
+    open the page too, if they have that key.
 
     FILE.run is an incident, which is a recording of a real cluster. Opening it never runs code from the file, so to explain the rows of
     your own programs, bloompy needs their classes. Name each one with --program, as MODULE:CLASS or FILE.py:CLASS. With --connect, bloompy
@@ -161,7 +161,7 @@ def _serve(
     """Serve a page and print its URL, until Ctrl-C or SIGTERM.
 
     Args:
-        listen: the address to serve at. If other machines can reach it, the page requires the key in the printed URL.
+        listen: the address to serve at. If other machines can reach it, the page requires TLS and the key in the printed URL.
         opens: whether to open a browser.
         first: called once the server is listening, before the URL is printed.
         locked: whether a page at a loopback address requires the key in the printed URL even without a secret.

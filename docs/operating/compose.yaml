@@ -5,7 +5,7 @@
 #   docker compose up --build --wait
 #   docker compose exec jobtracker bloompy fs health
 #
-# To watch it, open the address from `docker compose logs page`, with 127.0.0.1 as its host.
+# To watch it, open the address from `docker compose logs page`.
 
 name: bloompy
 
@@ -68,8 +68,14 @@ services:
 
   page:
     <<: *server
-    command: ui --connect namenode1:8001 --connect jobtracker:9001 --listen 0.0.0.0:7070 --no-browser
-    ports: ["127.0.0.1:7070:7070"]  # HTTP isn't encrypted, so only this machine may reach the page.
+    command: ui --connect namenode1:8001 --connect jobtracker:9001 --listen 127.0.0.1:7070 --no-browser
+    ports: ["127.0.0.1:7070:7071"]  # HTTP isn't encrypted, so only this machine may reach the page.
+    healthcheck: {disable: true}
+  tunnel:  # Without TLS, the page listens only on the loopback of its container, which Docker can't publish.
+    <<: *server
+    network_mode: service:page
+    entrypoint: socat
+    command: TCP-LISTEN:7071,fork,reuseaddr TCP:127.0.0.1:7070
     healthcheck: {disable: true}
 
 volumes:

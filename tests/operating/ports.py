@@ -321,7 +321,7 @@ PORTS = {
     "the page of a NameNode": Port(namenode_page, Wire.NOTHING, _WEBHDFS),
     "the page of a DataNode": Port(datanode_page, Wire.NOTHING, _WEBHDFS),
     "the page of a Monitor and of all other servers": Port(monitor_page, Wire.NOTHING, ("bloompy/inspection/monitoring/http_endpoints.py: WebServer",)),
-    "the page of bloompy ui": Port(ui_page, Wire.READABLE, ("bloompy/inspection/ui/authentication.py: WebServer",)),
+    "the page of bloompy ui": Port(ui_page, Wire.LOCAL, ("bloompy/inspection/ui/authentication.py: WebServer",)),
     "the page of show()": Port(run_page, Wire.LOCAL, ("bloompy/inspection/ui/authentication.py: WebServer",)),
     "map output and logs, of a TaskTracker": Port(
         map_output, Wire.ENCRYPTED, (*_THREADED, "bloompy_mr/data/shuffle_transfer.py: ThreadedTcpServer"), needs_secret=True

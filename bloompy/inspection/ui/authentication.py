@@ -15,7 +15,7 @@ from bloompy.inspection.ui.request_routing import PageSite
 from bloompy.runtime.transports.addresses import is_loopback, split_address
 from bloompy.runtime.transports.credentials import Secret, credentials_of
 from bloompy.runtime.transports.own_account import can_check_accounts
-from bloompy.runtime.web.access_control import KEY_REQUIRED, PageAccessKeys, port_credentials
+from bloompy.runtime.web.access_control import KEY_REQUIRED, PageAccessKeys, port_credentials, refuse_clear_text
 from bloompy.runtime.web.background_server import BackgroundServer
 from bloompy.runtime.web.messages import HttpRequest, HttpResponse, as_json
 from bloompy.runtime.web.server import WebServer
@@ -49,9 +49,8 @@ class PageServer(BackgroundServer):
 
     Args:
         site: the page.
-        listen: "host:port". Other machines always need the key, or with TLS the certificate of a server.
-        secret: the credentials of the cluster, without which the page stays on loopback. There, a script may send the secret as a password
-            in place of the key.
+        listen: "host:port". Beyond loopback, the page needs TLS, and clients need the key or the certificate of a server.
+        secret: the credentials of the cluster. On loopback, a script may send the secret as a password in place of the key.
         locked: whether a page on loopback needs the key even for its own account.
     """
 
@@ -62,6 +61,7 @@ class PageServer(BackgroundServer):
             credentials = credentials_of(credentials.secrets or None)
             needs_key = locked or not can_check_accounts()
         else:
+            refuse_clear_text(credentials, listen, "key")
             needs_key = credentials.authenticates  # Otherwise `WebServer` refuses to listen there.
             credentials = port_credentials(credentials, None, listen)
         self._keys = PageAccessKeys() if needs_key else None

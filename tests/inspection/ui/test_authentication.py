@@ -69,19 +69,18 @@ def dead_address() -> Iterator[str]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("secret", [[], ["--secret", SECRET], ["--secret", SECRET, "--listen", "127.1:0"]])
+@pytest.mark.parametrize("secret", [[], ["--secret", SECRET]])
 def test_the_command_prints_a_key_where_the_cluster_has_a_secret(secret: list[str], dead_address: str) -> None:
     command = [sys.executable, "-m", "bloompy", "ui", "--connect", dead_address, "--no-browser", *secret]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
         assert process.stdout is not None
-        found = re.fullmatch(r"(http://127(?:\.0\.0)?\.1:\d+/)(?:#key=(\S+))?\n", process.stdout.readline())
+        found = re.fullmatch(r"(http://127\.0\.0\.1:\d+/)(?:#key=(\S+))?\n", process.stdout.readline())
         assert found is not None
         try:
             assert (found[2] is not None) == bool(secret)
             assert asked(f"{found[1]}api/about")[0] == (401 if secret else 200)
             assert asked(f"{found[1]}api/about", f"Bearer {found[2]}")[0] == 200
-            # The command takes 127.1 for the address of a network, where the secret is no password.
             password = b64encode(f":{SECRET}".encode()).decode()
-            assert asked(f"{found[1]}api/about", f"Basic {password}")[0] == (401 if "--listen" in secret else 200)
+            assert asked(f"{found[1]}api/about", f"Basic {password}")[0] == 200
         finally:
             process.terminate()

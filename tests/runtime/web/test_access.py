@@ -129,7 +129,7 @@ def test_the_port_of_webhdfs(kind, authentication, listen, secret, password, ope
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("listen", "secret", "locked", "opens"),
-    [(LOOPBACK, None, False, OWNER), (LOOPBACK, None, True, {"key"}), (LOOPBACK, SECRET, True, {"key", "secret"}), (NETWORK, SECRET, False, {"key"})],
+    [(LOOPBACK, None, False, OWNER), (LOOPBACK, None, True, {"key"}), (LOOPBACK, SECRET, True, {"key", "secret"})],
 )
 def test_the_page_of_bloompy_ui(kind, listen, secret, locked, opens):
     with PageServer(PageSite("the lamps", "live", True, {}), listen, secret, locked=locked) as server, client_of(server, kind) as ask:
@@ -168,6 +168,13 @@ def test_a_password_that_others_could_learn_is_refused(secret, listen, password,
             WebHdfsServer(HttpSettings(listen, password, authentication), secret)
 
 
+@pytest.mark.parametrize("secret", [None, SECRET])
+@pytest.mark.parametrize("locked", [False, True])
+def test_the_key_of_a_page_crosses_a_network_only_with_tls(secret, locked):
+    with pytest.raises(UsageError, match="(?s)its key in clear text.*--tls"):
+        PageServer(PageSite("the lamps", "live", True, {}), NETWORK, secret, locked=locked)
+
+
 def test_a_password_may_cross_a_network_with_tls(tmp_path):
     credentials = port_credentials(credentials_of(SECRET, Certificates(tmp_path).server()), PASSWORD, NETWORK)
     assert credentials.secrets == (PASSWORD.encode(),)
@@ -175,7 +182,6 @@ def test_a_password_may_cross_a_network_with_tls(tmp_path):
 
 
 def test_a_port_without_any_credentials_stays_on_loopback():
-    site = PageSite("the lamps", "live", True, {})
-    for server in (Monitor(Node(Bloom()), NETWORK), PageServer(site, NETWORK, locked=True), BackgroundServer(Files(HttpSettings(NETWORK), None))):
+    for server in (Monitor(Node(Bloom()), NETWORK), BackgroundServer(Files(HttpSettings(NETWORK), None))):
         with pytest.raises(AuthenticationError, match="can be reached from other machines"), server:
             pass
