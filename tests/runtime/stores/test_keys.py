@@ -27,6 +27,7 @@ from bloompy.errors import StoreError, WireError
 from bloompy.lattices import GREATEST, Bag, Map
 from bloompy.runtime.stores.canonical_key_bytes import key_bytes, new_key_bytes
 from bloompy.runtime.stores.embedded import EmbeddedStore
+from bloompy.runtime.stores.migration import catalog
 from bloompy.runtime.stores.migration.class_keys import key_repairs
 from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.schema import Schema, parse_schema
@@ -191,6 +192,49 @@ def test_a_class_that_makes_two_stored_keys_equal_is_refused(tmp_path: Path) -> 
     current, outdated = (key_bytes("data", schema, Price(1)), row, 0), (then("outdated"), row, 0)
     with pytest.raises(StoreError, match="two rows of 'data' have the key"):
         key_repairs("state.db", "data", schema, [current, outdated])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("age", ["current", "0.2.0", "format 2"])
+@pytest.mark.parametrize("value_type", ["int", "int | str"], ids=["same columns", "widened column"])
+@pytest.mark.parametrize("key_type", ["T", "tuple[T, ...]"])
+def test_no_store_loses_a_row_to_a_class_without_one_of_its_fields(tmp_path, monkeypatch, age, value_type, key_type):
+    @dataclass(frozen=True)
+    class Before:
+        amount: int
+        note: str = ""
+
+    @dataclass(frozen=True)
+    class After:
+        amount: int
+
+    def tables(key_class: type, value: str) -> dict[str, Schema]:
+        return {"data": parse_schema(f"key: {key_type} -> value: {value}", lambda text: eval(text, {"T": key_class}))}
+
+    path = tmp_path / "state.db"
+    rows = [(key if key_type == "T" else (key,), 1) for key in (Before(1, "a"), Before(1, "b"))]
+    with monkeypatch.context() as patch:
+        if age != "current":
+            patch.setattr(catalog, "version", lambda: "0.2.0")
+        store = opened(path, tables(Before, "int"))
+    with closing(store):
+        commit(store, data=rows)
+    if age == "format 2":
+        to_former(path)
+    with pytest.raises(StoreError, match=r"(?s)two rows of 'data' have the key.*add 'note' to the class"):
+        opened(path, tables(After, value_type))
+    with closing(opened(path, tables(Before, value_type))) as store:
+        assert set(store.load()["data"]) == set(rows)
+
+
+@pytest.mark.parametrize("current", [0, 1, None])
+def test_of_two_twins_the_one_stays_that_the_earlier_release_loaded(current: int | None) -> None:
+    schema = parse_schema("key: T -> value", {"T": Price}.__getitem__)
+    key = key_bytes("data", schema, Price(1))
+    rows = [RowCodec("data", schema).encode([(Price(1), value)]) for value in range(2)]
+    stored = {key if position == current else then(position): row for position, row in enumerate(rows)}
+    repairs = key_repairs("state.db", "data", schema, [(*item, 0) for item in stored.items()], may_have_twins=True)
+    assert {key: row for key, row in (stored | repairs).items() if row is not None} == {key: rows[1]}
 
 
 def test_equal_numbers_are_one_key_in_a_column_of_several_types() -> None:

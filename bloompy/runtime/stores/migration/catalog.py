@@ -16,6 +16,7 @@ from bloompy.runtime.stores.canonical_key_bytes import key_bytes
 from bloompy.runtime.stores.change_codec import Encoded
 from bloompy.runtime.stores.main_file import FORMAT, RESTORE_HINT, MainFile
 from bloompy.runtime.stores.migration.class_keys import key_repairs
+from bloompy.runtime.stores.migration.equal_keys import migrated_rows
 from bloompy.runtime.stores.migration.field_changes import NOTE, field_repairs, with_field_note
 from bloompy.runtime.stores.migration.key_upgrade import rekeyed
 from bloompy.runtime.stores.migration.schema_changes import SchemaMigration
@@ -104,7 +105,7 @@ class StoreCatalog:
 
     def _key_repairs(self, tables: Mapping[str, Schema], numbers: Mapping[str, int], notes: Notes) -> Encoded:
         """Return the changes that give all keys with classes their current bytes."""
-        is_early = notes.get("bloompy") in (None, "0.1.0", "0.2.0")
+        is_early = _is_early(notes)
         return {
             (numbers[name], key): row
             for name, schema in tables.items()
@@ -160,16 +161,13 @@ class StoreCatalog:
 
     def _convert_rows(self, number: int, migration: SchemaMigration) -> None:
         """Convert all rows of table `number` to the new schema."""
-        name = migration.name
-        schema = migration.new
-        new_codec = RowCodec(name, schema, is_committed=True)
         stored = self._main.rows(number)
-        old_rows = checked_rows(self._path, RowCodec(name, migration.old), stored)
+        old_rows = checked_rows(self._path, RowCodec(migration.name, migration.old), stored)
         self._check_key_positions(migration, [key for key, _, _ in stored], old_rows)
-        rows = map(migration.row, old_rows)
+        rows = migrated_rows(migration, [data for _, data, _ in stored], old_rows, may_have_twins=_is_early(self.earlier_notes))
         # The encoding of a key may change, so delete every old key. A new row with the same key replaces that deletion.
         deletions: Encoded = {(number, key): None for key, _, _ in stored}
-        new_rows: Encoded = {(number, key_bytes(name, schema, schema.key_of(row))): new_codec.encode((row,)) for row in rows}
+        new_rows: Encoded = {(number, key): data for key, data in rows.items()}
         self._main.place(deletions | new_rows)
 
     def _check_key_positions(self, migration: SchemaMigration, keys: list[bytes], rows: list[PlainRow]) -> None:
@@ -193,3 +191,8 @@ class StoreCatalog:
         """Store each note as JSON."""
         values = [(name, json.dumps(value, sort_keys=True)) for name, value in notes.items()]
         self._main.connection.executemany("INSERT OR REPLACE INTO notes VALUES (?, ?)", values)
+
+
+def _is_early(notes: Notes) -> bool:
+    """Return whether a release before 0.3.0 was the last to open a store."""
+    return notes.get("bloompy") in (None, "0.1.0", "0.2.0")

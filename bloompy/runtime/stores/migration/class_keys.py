@@ -6,55 +6,44 @@ also left out the names of subclasses. A row under outdated bytes would survive 
 
 from __future__ import annotations
 
-import logging
-
 from msgspec.msgpack import decode
 
-from bloompy.errors import StoreError
-from bloompy.errors.private_values import summarized
 from bloompy.runtime.stores.canonical_key_bytes import key_bytes, scalar_fields_in
 from bloompy.runtime.stores.change_codec import Stored
-from bloompy.runtime.stores.migration.schema_changes import MIGRATION_HINT
-from bloompy.runtime.stores.stored_row_decoding import checked_rows, for_log
+from bloompy.runtime.stores.migration.equal_keys import accept_twins
+from bloompy.runtime.stores.stored_row_decoding import checked_rows
 from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.schema import PlainRow, Schema
 from bloompy.values.records import record_class
-
-_LOG = logging.getLogger("bloompy.store")
 
 
 def key_repairs(path: str, name: str, schema: Schema, stored: Stored, *, may_have_twins: bool = False) -> dict[bytes, bytes | None]:
     """Return the changes that move rows from outdated keys to current ones: the encoded row for each key, or None for a deletion.
 
     Args:
-        may_have_twins: whether a release before 0.3.0 wrote the rows. It could store two rows whose keys read as equal, and showed one.
+        may_have_twins: as in `accept_twins`. The last twin in the order of the stored keys is the one that those releases loaded.
 
     Raises:
         StoreError: if a row does not fit the table, or a change of a class has made two keys equal.
     """
     codec = RowCodec(name, schema, is_committed=True)
-    taken_keys = set()
-    outdated = []
+    changes: dict[bytes, bytes | None] = {}
+    moved: dict[bytes, bytes] = {}
+    data_by_key: dict[bytes, bytes] = {}
     for (stored_key, data, _), row in zip(stored, checked_rows(path, codec, stored), strict=True):
-        if stored_key == key_bytes(name, schema, schema.key_of(row)):
-            taken_keys.add(stored_key)
-        else:
-            outdated.append((stored_key, data, row))
-    changes: dict[bytes, bytes | None] = {stored_key: None for stored_key, _, _ in outdated}
-    for stored_key, data, row in outdated:
-        whole_row = _with_private_fields(schema, row, data, stored_key)
-        key = key_bytes(name, schema, schema.key_of(whole_row))
-        if key in taken_keys and not may_have_twins:
-            problem = f"{path}: a class has changed, so that two rows of {name!r} have"
-            error = StoreError(f"{problem} the key {schema.key_of(row)!r:.200}", hint=MIGRATION_HINT)
-            raise summarized(error, f"{problem} the same key")
-        if key in taken_keys:
-            lost = for_log(schema, repr(decode(data)[0]))
-            _LOG.warning("%s: %r had two rows whose keys are equal in this program, and lost this one: %s", path, name, lost)
-        else:
-            taken_keys.add(key)
-            changes[key] = data if whole_row == row else codec.encode((whole_row,))
-    return changes
+        key = key_bytes(name, schema, schema.key_of(row))
+        new_data = data
+        if key != stored_key:
+            changes[stored_key] = None
+            if (whole_row := _with_private_fields(schema, row, data, stored_key)) != row:
+                key = key_bytes(name, schema, schema.key_of(whole_row))
+                new_data = codec.encode((whole_row,))
+        if key in data_by_key:
+            accept_twins(path, codec, data_by_key[key], data, may_have_twins=may_have_twins)
+        if stored_key in changes or key in data_by_key:
+            moved[key] = new_data
+        data_by_key[key] = data
+    return changes | moved
 
 
 def _with_private_fields(schema: Schema, row: PlainRow, data: bytes, stored_key: bytes) -> PlainRow:

@@ -9,18 +9,16 @@ because the earlier version of bloompy would have loaded that row when it starte
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Mapping
 
 from bloompy.runtime.stores.canonical_key_bytes import key_bytes
 from bloompy.runtime.stores.change_codec import Stored
-from bloompy.runtime.stores.stored_row_decoding import checked_row, for_log
+from bloompy.runtime.stores.migration.equal_keys import accept_twins
+from bloompy.runtime.stores.stored_row_decoding import checked_row
 from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.schema import Schema
 from bloompy.schema.annotations import members
 from bloompy.schema.sendable_types import SCALARS
-
-_LOG = logging.getLogger("bloompy.store")
 
 
 def rekeyed(path: str, codec: RowCodec, stored: Stored, recovered: Mapping[bytes, bytes | None]) -> dict[bytes, bytes | None]:
@@ -35,7 +33,7 @@ def rekeyed(path: str, codec: RowCodec, stored: Stored, recovered: Mapping[bytes
         recovered: the changes that were replayed from the log, by old key, oldest first.
 
     Raises:
-        StoreError: if a row does not fit the table.
+        StoreError: if a row does not fit the table, or a change of a class has made two keys equal.
     """
     if all(SCALARS.issuperset(members(column.type)) for column in codec.schema.columns if column.key):
         return {}  # the encoding of scalar keys has never changed
@@ -48,8 +46,7 @@ def rekeyed(path: str, codec: RowCodec, stored: Stored, recovered: Mapping[bytes
     for _, key, row in sorted(changes, key=lambda change: change[0]):
         new_key = _new_key_of_deletion(codec, key) if row is None else _new_key_of_row(path, codec, row)
         if row is not None and (older := latest.get(new_key)) is not None:
-            lost = for_log(codec.schema, repr(checked_row(path, codec, older)))
-            _LOG.warning("%s: %r had two rows with one key, and lost the older one: %s", path, codec.name, lost)
+            accept_twins(path, codec, older, row, may_have_twins=True)
         latest[new_key] = row
     old_rows = {key: row for key, row, _ in stored}
     new_rows = {key: row for key, row in latest.items() if row is not None}
