@@ -227,11 +227,16 @@ class NameNode:
         self.sim.close()
 
 
+class BatchServer(Server):
+    __batch__ = "all"
+
+
 _Replicated = replicated(Server)
 _Partitioned = partitioned(Server, by=("ask.no", "hello.sender"))
 
 SERVICES = {
     "node": lambda seed: UserService(Server, seed),
+    "batches": lambda seed: UserService(BatchServer, seed),
     "replicated": lambda seed: UserService(_Replicated, seed),
     "partitioned": lambda seed: UserService(_Partitioned, seed),
     "store": Store,

@@ -6,11 +6,12 @@ from random import Random
 
 import pytest
 
-from bloompy import Bloom, Node, bootstrap, channel, expired, interface, loopback, rule, table
+from bloompy import Bloom, Node, bootstrap, channel, expired, interface, loopback, module, rule, table
 from bloompy.base.limits import Limits
 from bloompy.errors import CallTimeout, RequestFailed
 from bloompy.runtime.calls import row_digests
 from bloompy.sim import Simulation
+from bloompy.std import FailureDetector
 from bloompy_paxos import replicated
 
 pytestmark = pytest.mark.slow
@@ -139,6 +140,100 @@ def test_a_row_outlives_the_input_that_arrived_before_it_was_due(program, is_loc
         assert "renewed" not in server.losses
         sim.run(for_s=1.5)
         assert "renewed" in server.losses
+
+
+# fmt: off
+class Watchful(Messages):
+    detector = module(FailureDetector, interval_s=0.1, timeout_s=0.8)
+    suspected = table("peer")
+
+    @rule
+    def remembering(self):
+        self.suspected <= self.detector.suspect
+
+
+class WatchfulServer(Watchful, Server):
+    pass
+# fmt: on
+
+
+@pytest.mark.parametrize("waiting_messages", [0, 1, 40])
+@pytest.mark.parametrize("has_changes", [False, True])
+def test_heartbeats_pass_a_burst_of_inserts_but_requests_see_all_of_it(waiting_messages, has_changes):
+    running, server = start(WatchfulServer)
+    with running as sim:
+        peer = sim.add(Watchful, "peer")
+        peer.detector.watch.insert(("server",))
+        server.detector.watch.insert(("peer",))
+        sim.run(for_s=0.5)
+        for no in range(200):
+            server.local_note.insert(("local", no))
+            if has_changes:
+                server.weight.upsert((0,))
+        peer.send("note", *(("server", "peer", no) for no in range(waiting_messages)))
+        sim.run(for_s=0.1)
+        passed = []
+        sim.hosts["server"].driver.after_input(lambda: passed.append(len(numbers_of(server, "local"))))
+        sim.run(for_s=5)
+        assert (set(server.suspected), set(peer.suspected)) == (set(), set())
+        senders = [row.sender for row in sorted(server.history) if row.sender != "echo"]
+        assert senders == ["local"] * 200 + ["peer"] * waiting_messages
+        assert passed == [200]
+
+
+def test_a_message_passes_a_burst_only_until_the_caller_changes_what_it_affects():
+    running, server = start(WatchfulServer)
+    with running as sim:
+        client = sim.add(Messages, "a")
+        seen = []
+        server.arrived.on_insert(lambda row: seen.append((*row, len(numbers_of(server, "local")) >= 150)))
+        for no in range(150):
+            server.local_note.insert(("local", no))
+        client.send("arrive", ("server", "a", 0))
+        sim.run(for_s=0.6)
+        server.arrived.insert(("local", 0))
+        for no in range(150, 180):
+            server.local_note.insert(("local", no))
+        client.send("arrive", ("server", "a", 1))
+        sim.run(for_s=4)
+        assert seen == [("a", 0, False), ("local", 0, True), ("a", 1, True)]
+
+
+# fmt: off
+class Batches(Messages):
+    """Each tick costs the same, however many messages it has."""
+
+    __batch__ = "all"
+    weight = table("n")
+    batch = table("place -> size, total")
+
+    @bootstrap
+    def filling(self):
+        self.weight <= ((n,) for n in range(2_000))
+
+    @rule
+    def counting(self):
+        if self.note:
+            self.batch <+ (len(self.batch), len(self.note), sum(w.n for w in self.weight if w.n != self.step))
+
+
+class JoiningBatches(Batches):
+    pair = table("no")
+
+    @rule
+    def pairing(self):
+        self.pair <= ((n.no,) for n in self.note for a in self.arrive if a.no == n.no)
+# fmt: on
+
+
+@pytest.mark.parametrize(("batches", "most_ticks"), [(Batches, 4), (JoiningBatches, 1)])
+def test_batches_stay_large_where_small_ones_would_do_harm(batches, most_ticks):
+    running, server = start(batches)
+    with running as sim:
+        sim.add(Messages, "a").send("note", *(("server", "a", no) for no in range(600)))
+        sim.run(for_s=10)
+        assert sum(row.size for row in server.batch) == 600
+        assert len(server.batch) <= most_ticks
 
 
 def test_a_node_that_stops_runs_its_backlog():

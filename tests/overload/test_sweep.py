@@ -26,7 +26,10 @@ def check_cell(name, load, seed=0):
 
 @pytest.mark.parametrize(
     ("name", "load"),
-    [("node", "burst"), ("node", "125%"), ("replicated", "burst"), ("replicated", "300%"), ("partitioned", "failing"), ("store", "burst")],
+    [
+        *[("node", "burst"), ("node", "125%"), ("batches", "burst"), ("batches", "300%")],
+        *[("replicated", "burst"), ("replicated", "300%"), ("partitioned", "failing"), ("store", "burst")],
+    ],
 )
 def test_a_service_copes_with_a_load(name, load):
     check_cell(name, load)

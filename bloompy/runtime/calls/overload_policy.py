@@ -11,7 +11,7 @@ clients, which know the deadlines:
 
 | service | in the client | in the server |
 |---|---|---|
-| a node, or a partition without replicas | `node_calls.py` | `ticks/backlog.py` |
+| a node, or a partition without replicas | `node_calls.py` | `ticks/backlog.py`, `batch_backlog.py` and `insert_bursts.py` |
 | a replicated group | `group_calls.py` | `leading/inputs.py` in `bloompy_paxos` |
 | the store and the NameNode | `clients/session.py` | `ticks/request_queue.py` |
 """
@@ -25,6 +25,8 @@ from math import inf
 
 BACKLOG_S = 0.25
 """A node or a group is overloaded if its waiting input needs more time than this."""
+LOOK_S = 0.1
+"""How often an overloaded node sends its replies, and decides what goes next."""
 FEW_WAITING = 16
 """So many waiting messages are no overload, however long they take."""
 FEW_REQUESTS = 4

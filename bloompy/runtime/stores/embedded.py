@@ -106,6 +106,8 @@ class EmbeddedStore:
             ticks that delete rows. These ticks use its reserve of 5 MB.
         shortage_details: the message of the latest `StoreFull`, with the store's path and the system's reason.
         thrifty: whether all ticks may use the reserve. A node sets this flag if its program limits its own writes during a shortage.
+        lends_reserve: whether all ticks may use the reserve, as long as they leave half of it. A node sets this flag for the ticks that
+            must precede a delete.
         accept_rows: a function that `open` calls with all rows, after it has converted them and before it commits that. If the function
             raises an error, the files stay as they were. A node sets it. A store on a full disk may not call it.
         converts_tables: whether the latest `open` renames or converts a table.
@@ -121,6 +123,7 @@ class EmbeddedStore:
     def __init__(self, path: str | os.PathLike[str], *, adopt: bool = False) -> None:
         self.path = checked_path(path)
         self.thrifty = False
+        self.lends_reserve = False
         self.accept_rows: Callable[[dict[str, list[PlainRow]]], None] | None = None
         self.converts_tables = False
         self.earlier_notes: Notes = {}
@@ -377,8 +380,10 @@ class EmbeddedStore:
             return
         except StoreFull:
             self._rejected_bytes = max(self._rejected_bytes, size_bytes)
-            if not may_use_reserve:
+            if not (may_use_reserve or self.lends_reserve):
                 raise
+        if not may_use_reserve:
+            size_bytes += self._reserve_bytes // 2  # The deletes need this half, and so does the checkpoint that applies them.
         with self._errors("written"):
             self._ensure_log().make_room(size_bytes, with_reserve=True)
 

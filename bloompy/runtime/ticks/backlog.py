@@ -1,4 +1,4 @@
-"""The server's side of `calls/overload_policy.py` at a node that runs a tick for each message.
+"""The server's side of `calls/overload_policy.py` at a node that runs a user's program.
 
 Normally, all messages wait in the mailbox in the order of their arrival. If that takes too long, the messages of other nodes move
 here, and return to the mailbox a few at a time. So their senders take turns, and timers, inserts and the node's messages to itself pass
@@ -7,28 +7,27 @@ them. The messages of one sender keep their order, so to the rules this looks li
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable
 from functools import cache, partial
-from itertools import count, repeat
+from itertools import count
 from math import inf
 from typing import NamedTuple
 
 from attrs import Factory, define
 
+from bloompy.engine.machine import Machine
 from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.runtime.calls.busy_notices import BusyNotice, Withdrawal
 from bloompy.runtime.calls.outbox import Outbox
-from bloompy.runtime.calls.overload_policy import BACKLOG_S, FEW_REQUESTS, FEW_WAITING
+from bloompy.runtime.calls.overload_policy import BACKLOG_S, FEW_REQUESTS, FEW_WAITING, LOOK_S
 from bloompy.runtime.calls.row_digests import digests_of
 from bloompy.runtime.groups.call_channels import UNSENT
 from bloompy.runtime.ticks.input_barriers import MAX_WAITING_BARRIERS, InputBarriers
 from bloompy.runtime.ticks.mailbox import Mailbox
 from bloompy.runtime.transports.addresses import address_of_peer
 from bloompy.schema import PlainRow
-
-_LOOK_S = 0.1
-"""How often an overloaded node sends its replies, and tells its callers that it is busy."""
 
 
 class _Message(NamedTuple):
@@ -53,7 +52,7 @@ class _Lane:
     withdrawn: OrderedDict[Withdrawal, int] = Factory(OrderedDict)
 
 
-class Backlog:
+class Backlog(ABC):
     """Holds the messages of an overloaded node.
 
     Create it when more than `FEW_WAITING` messages wait, and call `feed` before each tick until it `is_over`.
@@ -61,23 +60,14 @@ class Backlog:
     Args:
         machine, mailbox, outbox, barriers: those of the driver.
         work_time: as in `Driver`.
-        tick_rows: the maximum number of messages in one tick.
 
     Attributes:
         size, size_bytes: as in `Mailbox`. Unless they are 0, the driver must `put` the messages of other nodes here.
         is_over: whether the node has caught up.
-        is_commit_due: is set every `_LOOK_S` under overload. The driver then ends its group commit, to send replies and to read.
+        is_commit_due: is set every `LOOK_S` under overload. The driver then ends its group commit, to send replies and to read.
     """
 
-    def __init__(
-        self,
-        machine: OneInputMachine,
-        mailbox: Mailbox,
-        outbox: Outbox,
-        barriers: InputBarriers,
-        work_time: Callable[[], float],
-        tick_rows: int,
-    ) -> None:
+    def __init__(self, machine: Machine, mailbox: Mailbox, outbox: Outbox, barriers: InputBarriers, work_time: Callable[[], float]) -> None:
         self.size = 0
         self.size_bytes = 0
         self.is_over = False
@@ -87,11 +77,9 @@ class Backlog:
         self._outbox = outbox
         self._barriers = barriers
         self._work_time = work_time
-        self._tick_rows = tick_rows
         self._lanes: OrderedDict[str, _Lane] = OrderedDict()  # by the address of the sender, in the order of their turns
         self._numbers = count()
         self._held_barriers: deque[tuple[int, Callable[[], None]]] = deque()  # each with a number, as if it were a message
-        self._watched_until = 0  # the value of `Mailbox.taken` when ticks have read the messages that we are watching
         self._looked_at = 0.0
         self._has_replies = cache(partial(_has_replies, machine))
 
@@ -124,40 +112,19 @@ class Backlog:
             while len(lane.withdrawn) > len(lane.messages):
                 lane.withdrawn.popitem(last=False)
 
+    @abstractmethod
     def feed(self) -> None:
-        """Notice an overload, and during one, move the next messages to the mailbox once the previous ones have had their ticks."""
-        now = self._work_time()
-        elapsed_s = abs(now - self._looked_at)  # The clock may have been set back.
-        is_caught_up = self._mailbox.taken >= self._watched_until
-        if self.size:
-            if is_caught_up:
-                if elapsed_s >= _LOOK_S:
-                    self._look(now)
-                self._feed_in_turn()
-        elif is_caught_up:
-            self._machine.timetable.input_waits_since = inf
-            self.is_over = self._mailbox.size <= FEW_WAITING
-            self._watched_until = self._mailbox.taken + self._mailbox.size
-            self._looked_at = now
-        elif elapsed_s >= BACKLOG_S and self._mailbox.size > FEW_WAITING:
-            self._take_over(now)
+        """Notice an overload, and during one, move the messages for the next ticks to the mailbox."""
 
-    def _take_over(self, now: float) -> None:
+    def _take_over(self, now: float, waiting_since: float) -> None:
         """Move the messages of other nodes out of the mailbox."""
-        machine = self._machine
-        machine.note_messages(self._mailbox.size)
         # We don't know when each of them arrived, and an earlier time only makes expiries wait longer.
-        arrived_at = min(machine.clock(), machine.timetable.input_waits_since, machine.queue_waits_since)
-        stays: list[bool] = []
+        arrived_at = min(waiting_since, self._machine.timetable.input_waits_since)
         for channel, rows, size_bytes, peer in self._mailbox.remove_received():
-            stays += repeat(not peer, len(rows))
-            if peer:
-                self._add(peer, channel, rows, size_bytes, arrived_at)
-        machine.keep_places(iter(stays))
+            self._add(peer, channel, rows, size_bytes, arrived_at)
         for callback in self._barriers.remove_all():
             self.add_barrier(callback)
         self._look(now)
-        self._feed_in_turn()
 
     def _look(self, now: float) -> None:
         """Let through the expiries and barriers that no message here precedes, and tell the callers that this node is busy."""
@@ -178,25 +145,22 @@ class Backlog:
             _, callback = self._held_barriers.popleft()
             self._barriers.add(callback)
 
-    def _feed_in_turn(self) -> None:
-        """Give one sender a turn. If the node has much input of its own, give as many turns, so that neither side starves the other."""
-        groups = self._machine.rules.sharing_groups
-        turns = max(self._machine.waiting_count, 1)
+    def _give_turns(self, turns: int) -> None:
+        """Move messages to the mailbox, for which the senders take turns."""
         while turns and self._lanes:
             sender, lane = self._lanes.popitem(last=False)
-            # Messages that may share a tick cost little more than one.
-            group = groups.get(lane.messages[0].channel)
-            fed = self._feed_next(lane)
-            while group is not None and lane.messages and groups.get(lane.messages[0].channel) == group and fed < self._tick_rows:
-                fed += self._feed_next(lane)
+            fed = self._feed_turn(lane)
             turns -= bool(fed)
             if lane.messages:
                 self._lanes[sender] = lane
                 # A withdrawn request doesn't use up its sender's turn.
                 self._lanes.move_to_end(sender, last=bool(fed))
-        self._watched_until = self._mailbox.taken + self._mailbox.size
         if not self._lanes:
             self._release_barriers(inf)
+
+    def _feed_turn(self, lane: _Lane) -> int:
+        """Move the messages of one turn to the mailbox, and return their number."""
+        return self._feed_next(lane)
 
     def _feed_next(self, lane: _Lane) -> int:
         """Move the oldest message of a lane to the mailbox, unless it is withdrawn. Return the number of moved messages."""
@@ -213,12 +177,72 @@ class Backlog:
 
     def close(self) -> None:
         """Move all messages back to the mailbox. The driver does this before it stops."""
-        while self.size:
+        self._give_turns(self.size)
+
+
+class OneInputBacklog(Backlog):
+    """The backlog of a node that runs a tick for each message. `tick_rows` is the most that may share one."""
+
+    _machine: OneInputMachine
+
+    def __init__(
+        self,
+        machine: OneInputMachine,
+        mailbox: Mailbox,
+        outbox: Outbox,
+        barriers: InputBarriers,
+        work_time: Callable[[], float],
+        tick_rows: int,
+    ) -> None:
+        super().__init__(machine, mailbox, outbox, barriers, work_time)
+        self._tick_rows = tick_rows
+        self._watched_until = 0  # the value of `Mailbox.taken` when ticks have read the messages that we are watching
+
+    def feed(self) -> None:
+        """Notice an overload, and during one, move the next messages to the mailbox once the previous ones have had their ticks."""
+        now = self._work_time()
+        machine = self._machine
+        elapsed_s = abs(now - self._looked_at)  # The clock may have been set back.
+        is_caught_up = self._mailbox.taken >= self._watched_until
+        if self.size:
+            if is_caught_up:
+                if elapsed_s >= LOOK_S:
+                    self._look(now)
+                self._feed_in_turn()
+        elif is_caught_up:
+            machine.timetable.input_waits_since = inf
+            self.is_over = self._mailbox.size <= FEW_WAITING
+            self._watched_until = self._mailbox.taken + self._mailbox.size
+            self._looked_at = now
+        # If most of the waiting input is inserts, the messages stay where `InsertBursts` can let some of them pass.
+        elif elapsed_s >= BACKLOG_S and self._mailbox.size > max(FEW_WAITING, machine.waiting_count // 2):
+            machine.note_messages(self._mailbox.size)
+            waiting_since = min(machine.clock(), machine.queue_waits_since)
+            machine.keep_places(self._mailbox.are_own())
+            self._take_over(now, waiting_since)
             self._feed_in_turn()
+
+    def _feed_in_turn(self) -> None:
+        """Give one sender a turn. If the node has much input of its own, give as many turns, so that neither side starves the other."""
+        self._give_turns(max(self._machine.waiting_count, 1))
+        self._watched_until = self._mailbox.taken + self._mailbox.size
+
+    def _feed_turn(self, lane: _Lane) -> int:
+        # Messages that may share a tick cost little more than one.
+        groups = self._machine.rules.sharing_groups
+        group = groups.get(lane.messages[0].channel)
+        fed = self._feed_next(lane)
+        while group is not None and lane.messages and groups.get(lane.messages[0].channel) == group and fed < self._tick_rows:
+            fed += self._feed_next(lane)
+        return fed
+
+    def close(self) -> None:
+        """Move all messages back to the mailbox, and give them their places in the queue."""
+        super().close()
         self._machine.note_messages(self._mailbox.size)
 
 
-def _has_replies(machine: OneInputMachine, channel: str) -> bool:
+def _has_replies(machine: Machine, channel: str) -> bool:
     """Return whether the rules send a message to an address that they find in the rows of a channel."""
     from bloompy.language.analysis.reply_addresses import reply_address_columns  # imported late, because few nodes are ever overloaded
 

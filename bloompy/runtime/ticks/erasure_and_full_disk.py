@@ -3,7 +3,8 @@
 A shortage is a period in which the store has no free disk space. The store then rejects ticks, which are rolled back.
 The messages of a rejected tick wait here until the shortage ends. Later messages may overtake the waiting ones, because a later message
 might delete rows, which frees space. All other input must keep its order, so it is staged again at once, and retried after the driver's
-backoff. If each input has a tick of its own, messages and timers overtake it meanwhile.
+backoff. If each input has a tick of its own, messages and timers overtake it meanwhile. A caller's delete can't overtake that caller's
+earlier inputs, whose rules may need the rows, so those inputs borrow from the store's reserve once a delete waits behind them.
 """
 
 from __future__ import annotations
@@ -11,7 +12,8 @@ from __future__ import annotations
 import logging
 from collections import deque
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
+from math import inf
 
 from bloompy.base.heap_trim import trim_heap
 from bloompy.base.limits import Limits
@@ -74,6 +76,7 @@ class StoreMaintenance:
         self._logged_at = 0.0  # when the shortage was last logged
         self._waiting: deque[tuple[float, str, PlainRow]] = deque()  # (time, channel, row) for each message of a rejected tick
         self._received_bytes = 0  # bytes received since the oldest waiting message, or since the shortage began
+        self._delete_at = 0.0  # the latest result of `first_delete`
         self.shortage = ""
         self.notices: dict[str, list[PlainRow]] = {}
         # The first tick may always use the store's reserve: a node must be able to start before anybody can delete rows.
@@ -147,23 +150,37 @@ class StoreMaintenance:
         self._received_bytes += len(frame)
         return self._received_bytes <= self._limits.frame_bytes
 
-    def deserves_reserve(self, batch: TickBatch) -> bool:
-        """Return whether a rejected tick should run again with the store's reserve, because it finishes what an accepted input has started.
-
-        No input may overtake such a follow-up tick, so it would otherwise block even the deletes.
-        """
+    def reserve_for(self, batch: TickBatch) -> AbstractContextManager[None] | None:
+        """Return a context in which a rejected tick should run again with the store's reserve, or None if it must wait for room."""
         machine = self._machine
-        is_follow_up = batch.empty and isinstance(machine, OneInputMachine) and 0 < machine.follow_ups < MAX_FOLLOW_UPS
-        return is_follow_up and not self._store.thrifty
+        if not isinstance(machine, OneInputMachine) or self._store.thrifty:
+            return None
+        # No input may overtake a follow-up tick, so it would otherwise block even the deletes.
+        if batch.empty and 0 < machine.follow_ups < MAX_FOLLOW_UPS:
+            return self._setting("thrifty")
+        # A user's own store may be unable to lend, and if the flag is set, the tick has just tried that.
+        if not getattr(self._store, "lends_reserve", True) and self._precedes_delete(machine, batch):
+            return self._setting("lends_reserve")
+        return None
+
+    def _precedes_delete(self, machine: OneInputMachine, batch: TickBatch) -> bool:
+        """Return whether a batch comes from a caller, and holds up a delete."""
+        if any(machine.program.by_name[name].kind != "input" for name in batch.events):
+            return False
+        if machine.taken >= self._delete_at:  # Otherwise each of many inputs would search the queue for the same delete.
+            if (position := machine.first_delete()) == inf:
+                return False
+            self._delete_at = position
+        return True
 
     @contextmanager
-    def using_reserve(self) -> Iterator[None]:
-        """Let the ticks in a `with` block use the reserve, in a program that otherwise may not."""
-        self._store.thrifty = True
+    def _setting(self, flag: str) -> Iterator[None]:
+        """Set a flag of the store during a `with` block."""
+        setattr(self._store, flag, True)
         try:
             yield
         finally:
-            self._store.thrifty = False
+            setattr(self._store, flag, False)
 
     def put_off(self, batch: TickBatch) -> None:
         """Keep the input of a tick that the store has rejected. Messages wait for room; all other input is staged again."""

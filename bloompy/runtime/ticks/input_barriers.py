@@ -48,6 +48,12 @@ class InputBarriers:
             end = self._end_of_input()
             self.waiting = [(end, callback) for _, callback in self.waiting]
 
+    def delay(self, count: int) -> None:
+        """Let all functions wait for `count` more inputs, which have moved to the front of the queue from anywhere in it."""
+        if self.waiting:
+            end = self._end_of_input()
+            self.waiting = [(min(number + count, end), callback) for number, callback in self.waiting]
+
     def _end_of_input(self) -> int:
         """Return the value that `taken_input` has when ticks have read all input that this node has by now."""
         if self._one_input is None:

@@ -218,6 +218,56 @@ def test_a_callers_delete_joins_the_changes_that_wait(store: EmbeddedStore, mess
         assert after_a_crash(store) == {}
 
 
+class Ledger(Shelf):
+    """Each entry notes how many rows it has seen, which shows whether a later delete has overtaken it."""
+
+    enter = interface.input("key -> value")
+    strike = interface.input("key")
+
+    @rule
+    def keep(self) -> None:
+        self.data <+- ((e.key, (len(self.data), e.value)) for e in self.enter)
+        self.data <- (s.key for s in self.strike)
+
+
+DELETES = {"table": lambda program, key: program.data.delete(key), "input": lambda program, key: program.strike.insert((key,))}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("delete", DELETES)
+@pytest.mark.parametrize("has_upsert", [False, True])
+@pytest.mark.parametrize("is_last", [False, True])
+def test_a_callers_delete_gets_through_behind_its_blocked_inserts(store: EmbeddedStore, delete: str, has_upsert: bool, is_last: bool) -> None:
+    rig = started(store, Ledger())
+    with failing(logs, "allocate", errno.ENOSPC):
+        rig.program.enter.insert(("a", LARGE))
+        if has_upsert:
+            rig.program.data.upsert(("first", 2))
+        rig.program.enter.insert(("b", b""))
+        rig.run(for_s=5)
+        assert after_a_crash(store) == {"first": 1}
+        DELETES[delete](rig.program, "first")
+        if not is_last:
+            rig.program.enter.insert(("too large", bytes(7_000_000)))
+        assert acknowledged(rig, for_s=5) == set()
+        assert after_a_crash(store) == {"a": (1, LARGE), "b": (2, b"")}
+    rig.run(for_s=5)
+    assert set(after_a_crash(store)) == ({"a", "b"} if is_last else {"a", "b", "too large"})
+
+
+@pytest.mark.slow
+def test_a_store_lends_only_half_of_its_reserve(tmp_path: Path) -> None:
+    with closing(opened(tmp_path / "state.db")) as store:
+        commit(store, data=[("first", 1)])
+        store.lends_reserve = True
+        with failing(logs, "allocate", errno.ENOSPC):
+            commit(store, data=[("fits", LARGE)])
+            with pytest.raises(StoreFull):
+                commit(store, data=[("beyond half", LARGE)])
+            commit(store, {"data": ["first"]}, data=[("with a delete", LARGE)])
+        assert set(after_a_crash(store)) == {"fits", "with a delete"}
+
+
 def test_a_bad_message_is_still_found_and_the_good_one_beside_it_waits(store: EmbeddedStore) -> None:
     rig = started(store)
     with failing(logs, "allocate", errno.ENOSPC):
@@ -356,6 +406,22 @@ def fills_its_own_disk(directory: Path) -> None:
         os.unlink(store.path)
 
 
+def a_caller_fills_its_disk_and_deletes(directory: Path) -> None:
+    for delete in DELETES.values():
+        with closing(EmbeddedStore(directory / "state.db")) as store:
+            rig = started(store, Ledger())
+            count = 0
+            while len(rig.program.data) + 5 > count:
+                rig.program.enter.insert((count, os.urandom(50_000)))
+                rig.run(for_s=0.5)
+                count += 1
+            for key in range(count - 10):
+                delete(rig.program, key)
+            assert acknowledged(rig, for_s=30) == set()
+            assert (store.shortage, set(after_a_crash(store))) == ("", {"first", *range(count - 10, count)})
+        os.unlink(store.path)
+
+
 def shares_its_disk_with_a_glutton(directory: Path) -> None:
     """Another process takes all room at random moments. The store is stopped or crashes then, starts again, and deletes."""
     draws, ballast, rows = random.Random(1), directory / "ballast", dict[int, bytes]()
@@ -412,6 +478,6 @@ def starts_with_its_small_files(directory: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("story", [fills_its_own_disk, shares_its_disk_with_a_glutton, starts_with_its_small_files])
+@pytest.mark.parametrize("story", [fills_its_own_disk, a_caller_fills_its_disk_and_deletes, shares_its_disk_with_a_glutton, starts_with_its_small_files])
 def test_on_a_disk_that_really_fills_up(tmp_path: Path, story: Any) -> None:
     on_small_disk(story, tmp_path, 30)
