@@ -92,8 +92,8 @@ class Limits:
         sync_ticks: how many ticks can share one fsync. With 1, each tick has its own fsync.
         delay_s: how many seconds a change of a table with `durable="delayed"` may take to reach the disk.
         outgoing_bytes: the maximum number of bytes queued for one peer. Beyond that, the node drops frames for this peer. All peers
-            together get twice as much. If that is used up, the node disconnects peers that have stopped reading or have far more than their
-            share, and otherwise drops the new frame.
+            together get half as much again, except at a replica or at one of our servers, whose clients retry. If that is used up, the node
+            disconnects peers that have stopped reading or have far more than their share, and otherwise drops the new frame.
         handshake_s: how many seconds a new connection has to authenticate. After one has missed that, the next ones get up to 60 s.
         reach_s: how many seconds the node tries to reach a peer before it drops the messages to it.
         linger_s: how many seconds the node may delay deferred changes (`<+`, `<-`, `<+-`), so that they can share a tick with incoming

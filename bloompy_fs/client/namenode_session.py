@@ -21,6 +21,8 @@ from bloompy_fs.common.session_names import session_name
 from bloompy_fs.common.tickets import WANTS_TICKETS
 from bloompy_fs.dataport.certificate_user import certified_user
 from bloompy_fs.errors import FsError, FsPermissionDenied, FsTimeout, error_of
+from bloompy_paxos.common.entry_sizes import size_of
+from bloompy_paxos.common.timeouts_and_size_limits import COMMITTED_BYTES_PER_S
 
 PATIENCE = ClientRetryPolicy(silent_s=0.2, search_s=0.1, searches=20, slow_search_s=0.5, repeat_s=0.5, longest_repeat_s=4.0, watch_s=0.025)
 
@@ -30,6 +32,8 @@ _LOST_S = 5.0
 """If a partition is silent for this long, the client asks the other partitions where it is."""
 _LOST_REPEAT_S = 0.5
 """The time between two such questions."""
+_LARGE_BYTES = 100_000
+"""The retry of a request with at least this size waits longer."""
 
 
 class _Read(tuple[Any, ...]):
@@ -101,6 +105,11 @@ class NameNodeSession(ClientSession):
         return answer.code, answer.result
 
     # -- hooks that `ClientSession` calls
+
+    def transfer_time_s(self, request: SessionRequest) -> float:
+        """Return how long a large request needs, such as a `concat` of many files. Its copies would only add to an overload."""
+        size_bytes = size_of(request.content)
+        return size_bytes / COMMITTED_BYTES_PER_S if size_bytes >= _LARGE_BYTES else 0.0
 
     def note_leader(self, replica: str) -> None:
         """Record which NameNode has answered, and occasionally ask it for the current members of its group.

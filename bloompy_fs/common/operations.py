@@ -24,6 +24,8 @@ TEXT_LIMIT = 255
 """The maximum number of characters in the name of a session or a node."""
 PAGE_LIMIT = 10_000
 """The maximum number of entries in one answer. A client gets a larger directory, or a longer list of chunks, page by page."""
+_ENTRIES_PER_REQUEST = 64
+"""So a NameNode that works on 256 requests at once lists about 16,000 entries at once, which is 5 MB with the longest names."""
 PATHS_LIMIT = 1_000
 """The maximum number of full paths in one request. A client also asks for at most this many paths in one answer."""
 NO_ROOM = (("", ""),)
@@ -99,6 +101,13 @@ def paths_sought(op: str, path: str, args: tuple[Any, ...]) -> tuple[str, ...]:
     target = args[0]
     # If the target is a directory, the source may move into it under its present name.
     return path, target, join(target, name_of(path))
+
+
+def request_weight(op: str, args: tuple[Any, ...]) -> int:
+    """Return for how many requests an unchecked one counts under overload. A listing counts by the size of the page that it asks for."""
+    if op != "ls" or len(args) < 2 or type(args[1]) is not int or not 0 < args[1] <= PAGE_LIMIT:
+        return 1
+    return 1 + args[1] // _ENTRIES_PER_REQUEST
 
 
 def merged_summaries(parts: list[tuple[int, ...]]) -> tuple[int, ...]:

@@ -51,6 +51,8 @@ CPU_S = 0.002
 """The processor time is read at most once in this interval, because reading it takes a system call."""
 IDLE_NOTES = 100
 """An idle node keeps at most this many notes about garbage collections in its process."""
+WAITING_BYTES = 8_000_000
+"""At a replica, the notes that aren't encoded yet keep the rows of received frames up to this size."""
 TRIM_S = 1.0
 """The recorder checks the free disk space and the age of its files at this interval, even while its node is idle."""
 RETRY_S = 10.0
@@ -106,6 +108,7 @@ class Recorder:
         self._needs_slow_path = bool(self._derived_tables) or any(collection.counts for collection in collections)
         self._notes: list[Note] = []  # the notes that the writer has not encoded yet
         self._held_from: int | None = None  # between `hold` and `release`, how many notes came before
+        self._waiting_bytes = 0  # the size of the frames that `came_to_replica` has added to the notes with their rows
         self._is_flush_due = False  # a flush waits for `release`
         self._cpu_s = 0.0  # the thread's processor time at the last reading
         self._next_cpu_reading = 0.0  # by the monotonic clock
@@ -281,6 +284,7 @@ class Recorder:
         self._writer.rotate_if_due(monotonic())
 
     def _write_notes(self) -> None:
+        self._waiting_bytes = 0
         notes, self._notes = self._notes, []
         if notes:
             self._writer.add(notes)
@@ -304,6 +308,18 @@ class Recorder:
 
     # -- Replicas
 
+    def came_to_replica(self, peer: str, frame: bytes | None, letters: list[tuple[str, list[PlainRow]]]) -> None:
+        """Do the same as `came`, but leave out the rows beyond `WAITING_BYTES`.
+
+        On a single node, the next tick encodes the notes. Here they may wait for a commit, and would keep even the rows that were dropped.
+        """
+        waiting_bytes = self._waiting_bytes + len(frame or b"")
+        if waiting_bytes <= WAITING_BYTES:
+            self._waiting_bytes = waiting_bytes
+        else:
+            letters = [(channel, []) for channel, _ in letters]
+        self.came(peer, frame, letters)
+
     def hold(self) -> None:
         """Keep the next ticks out of the files until `release`. A leader's ticks count only when its group has committed them."""
         self._held_from = len(self._notes)
@@ -316,6 +332,7 @@ class Recorder:
         if not is_committed:
             self._notes[held_from:] = [note for note in self._notes[held_from:] if note[TAG] not in (TICK, FAILED)]
             return
+        self._waiting_bytes = 0
         notes, self._notes = self._notes, []
         if (notes and self._attempt(self._writer.add, notes)) or self._is_flush_due:
             self.flush()

@@ -30,6 +30,7 @@ from contextlib import contextmanager, suppress
 
 from bloompy.base.file_errors import exists
 from bloompy.base.gc_pause import gc_disabled
+from bloompy.base.heap_trim import trim_heap
 from bloompy.base.os_compat.disks import disk_status
 from bloompy.base.resource_errors import described
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
@@ -63,6 +64,8 @@ _BATCH_BYTES = 250_000
 
 Each batch copies twice this many bytes of the older generation. If those are many rows, the next commits share the work.
 """
+_TRIM_BYTES = 8_000_000
+"""The heap is trimmed after each this many bytes of the log, because small rows that outlive large buffers would leave it full of holes."""
 
 
 class _Rejection(BloomError):
@@ -147,6 +150,7 @@ class EmbeddedStore:
         self._rejected_bytes = 0  # the largest write that found no room during this shortage
         self._generation_bytes = 0  # the size of the younger generation at the last `_checkpoint_step`
         self._new_bytes = 0  # the bytes appended since the last `_checkpoint_step`
+        self._untrimmed_bytes = 0  # the bytes appended since the heap was last trimmed
         self._owed_bytes = 0  # what the last `_checkpoint_step` has left for the next one
         self._checkpointer: Checkpointer | None = None
         self._erasure: Erasure | None = None
@@ -344,6 +348,10 @@ class EmbeddedStore:
         owed_bytes, self._owed_bytes = self._owed_bytes + 2 * appended, 0
         self._room_bytes = 0  # the steps below can change how much room the log has
         self._generation_bytes += appended
+        self._untrimmed_bytes += appended
+        if self._untrimmed_bytes >= _TRIM_BYTES:
+            self._untrimmed_bytes = 0
+            trim_heap()
         erasing = self._erasure is not None and self._erasure.is_running
         with log.alone() as alone:
             # While a backup runs (`alone` is false), the main file must not change. While deleted rows are being erased, no new generation

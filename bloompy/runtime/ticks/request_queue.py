@@ -10,7 +10,8 @@ To the rules, all this looks like a network that delays, reorders and loses mess
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
+from itertools import starmap
 from math import inf
 from operator import itemgetter
 from typing import NamedTuple
@@ -30,10 +31,10 @@ from bloompy.schema import PlainRow
 
 LONGEST_WAIT_S = 10.0
 """The queue drops a request after this time, because its client may have given up."""
-_QUEUE_BYTES = 32_000_000
+_QUEUE_BYTES = 16_000_000
 """The queue is full at this size, or with a third of `Limits.mailbox_rows`."""
-_OPEN_BYTES = 16_000_000
-"""The rules get fewer large requests, so that those have about this size together."""
+_OPEN_BYTES = 4_000_000
+"""The rules get fewer large requests, so that those have about this size together. A log makes many copies of each."""
 _STUCK_S = 1.0
 """If the open requests leave no room for this long, they may be waiting for a lock. They then no longer count."""
 _MAX_STUCK = 5_000
@@ -47,6 +48,7 @@ class _Waiting(NamedTuple):
     channel: str
     row: PlainRow
     size_bytes: int
+    weight: int
     since: float
 
 
@@ -82,6 +84,10 @@ class RequestQueue:
         self._identity_of = {channel: itemgetter(*(schemas[channel].index[name] for name in columns)) for channel in self.channels}
         self._acked_in = {channel: schemas[channel].index.get("acked") for channel in self.channels}
         self._open_in = [table for table in admission.open_in if table in schemas]  # A subclass may have another log.
+        self._weight = admission.weight
+        self._weighed_in = admission.weighed_in
+        weighed = (*self.channels, *self._weighed_in) if self._weight else ()
+        self._operation_in = {name: itemgetter(schemas[name].index["op"], schemas[name].index["args"]) for name in weighed}
         self._limit = admission.limit if isinstance(admission.limit, int) else admission.limit(machine.environment.parameters)
         self._small_bytes = _OPEN_BYTES // self._limit
         self._max_size = max(1, limits.mailbox_rows // 3)
@@ -89,7 +95,7 @@ class RequestQueue:
         self._lanes: OrderedDict[Sender, OrderedDict[int, _Waiting]] = OrderedDict()  # in the order of their turns; requests by number
         self._credit = 0  # so many small requests may pass before the open ones are counted again
         self._fed_until = 0  # the value of `Mailbox.taken` when ticks have read all requests that have passed
-        self._just_fed = 0  # how many requests passed last time
+        self._just_fed = 0  # the weight of the requests that passed last time
         self._had_room_at = 0.0
         self._stuck_count = 0
         self._swept_at = -inf
@@ -97,13 +103,14 @@ class RequestQueue:
 
     def put(self, channel: str, rows: list[PlainRow], frame_bytes: int) -> None:
         """Pass the requests of a frame to the mailbox, or let them wait."""
-        if len(rows) > self._credit or frame_bytes > self._small_bytes:
+        weight = self._weight_of(channel, rows) if self._weight else len(rows)
+        if weight > self._credit or frame_bytes > self._small_bytes:
             size_bytes = frame_bytes // len(rows)
-            self._credit = 0 if self.size else max(0, self._limit_for(size_bytes) - self._open_count() - self._mailbox.size)
-            if len(rows) > self._credit:
+            self._credit = 0 if self.size else max(0, self._limit_for(size_bytes) - self._open_count() - self._unread_count())
+            if weight > self._credit:
                 self._enqueue(channel, rows, size_bytes)
                 return
-        self._credit -= len(rows)
+        self._credit -= weight
         self._mailbox.put(channel, rows)
 
     def feed(self) -> None:
@@ -116,19 +123,19 @@ class RequestQueue:
         # The tables show the requests of the last tick only after its pending changes. Those cause another turn.
         open_count = self._open_count() + (self._just_fed if self._machine.pending() else 0)
         admitted: dict[str, list[PlainRow]] = {}
+        self._just_fed = 0
         while self._lanes:
             sender, lane = next(iter(self._lanes.items()))
             request = next(iter(lane.values()))
-            if open_count >= self._limit_for(request.size_bytes):
+            if open_count + self._just_fed >= self._limit_for(request.size_bytes):
                 break
-            open_count += 1
+            self._just_fed += request.weight
             admitted.setdefault(request.channel, []).append(request.row)
             self._lanes.move_to_end(sender)
             self._remove_oldest(sender)
         for channel, rows in admitted.items():
             self._mailbox.put(channel, rows)
             self._fed_until = self._mailbox.taken + self._mailbox.size
-        self._just_fed = sum(map(len, admitted.values()))
         if admitted:
             self._had_room_at = now
         elif not 0 <= now - self._had_room_at < _STUCK_S:
@@ -139,10 +146,25 @@ class RequestQueue:
         """Return how many requests of this size may be open."""
         return self._limit if size_bytes <= self._small_bytes else 1 + _OPEN_BYTES // size_bytes
 
+    def _weight_of(self, collection: str, rows: Collection[PlainRow]) -> int:
+        """Return for how many requests some rows count."""
+        if self._weight is None or collection not in self._operation_in:
+            return len(rows)
+        return sum(starmap(self._weight, map(self._operation_in[collection], rows)))
+
+    def _unread_count(self) -> int:
+        """Return for how many requests the rows in the mailbox count."""
+        if self._weight is None:
+            return self._mailbox.size
+        return sum(self._weight_of(channel, rows) for channel, rows in self._mailbox)
+
     def _open_count(self) -> int:
         """Return on how many requests the rules are working. The tables lag by a tick."""
         try:
             count = sum(map(self._machine.count, self._open_in))
+            for table in self._weighed_in:
+                rows = self._machine.evaluator.read(table).values()
+                count += self._weight_of(table, rows) - len(rows)
         except StoreError:  # The node is stalled by a full disk.
             return self._limit
         self._stuck_count = min(self._stuck_count, count)
@@ -167,12 +189,13 @@ class RequestQueue:
             lane = self._lanes.get(sender) or OrderedDict()
             if number in lane:
                 continue
-            factor = 2 if len(lane) < FEW_REQUESTS else 1  # A modest session gets in even if the queue is full.
+            # A modest session gets in even if the queue is full.
+            factor = 2 if len(lane) < FEW_REQUESTS and size_bytes <= self._small_bytes else 1
             if self.size >= factor * self._max_size or self._size_bytes >= factor * _QUEUE_BYTES:
                 refused.append(number)
                 continue
             self._lanes[sender] = lane
-            lane[number] = _Waiting(channel, row, size_bytes, now)
+            lane[number] = _Waiting(channel, row, size_bytes, self._weight_of(channel, (row,)), now)
             self.size += 1
             self._size_bytes += size_bytes
         for sender, refused in refused_by_sender.items():

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Protocol
 
+from bloompy.base.row_sizes import text_bytes
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.engine.coroutine_callbacks import run_callback
 from bloompy.engine.machine import Machine
@@ -14,6 +15,9 @@ from bloompy.runtime.calls.pending_asks import PendingAsks
 from bloompy.runtime.calls.reply_matching import PendingCalls
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.ticks.flow_control import FlowControl, RowsByChannel
+
+HELD_BYTES = 8_000_000
+"""Once the messages that wait for an fsync have about this size, no further tick shares that fsync."""
 
 _LOG = traceback_logger("bloompy.node")
 
@@ -66,6 +70,9 @@ class TickResults:
         self.replies: dict[str, Callable[[list[PlainRow], int], None]] = {}
         self.follower: TickFollower | None = None
         self.run_callback: Callable[[Callable[[Any], object], Any], None] = run_callback
+        self._first_weighed_step = -1  # tells `is_full` whether its earlier sums are about the same `ticks`
+        self._weighed_count = 0
+        self._weighed_bytes = 0
         collections = machine.program.collections
         self._early_channels = frozenset(collection.name for collection in collections if collection.early)
         self.stdio = {collection.name for collection in collections if collection.kind == "stdio"}
@@ -86,6 +93,18 @@ class TickResults:
         for channel, rows in sent.items():
             if channel not in self.stdio and channel not in early_channels:
                 self._outbox.add(channel, rows)
+
+    def is_full(self) -> bool:
+        """Return whether the held messages exceed `HELD_BYTES`. We only weigh them here, so that a lone tick costs nothing more."""
+        ticks = self.ticks
+        if ticks and ticks[0].step != self._first_weighed_step:
+            self._first_weighed_step = ticks[0].step
+            self._weighed_count = self._weighed_bytes = 0
+        for tick in ticks[self._weighed_count :]:
+            for rows in tick.sent.values():
+                self._weighed_bytes += sum(map(text_bytes, rows))
+        self._weighed_count = len(ticks)
+        return bool(ticks) and self._weighed_bytes > HELD_BYTES
 
     def release(self) -> None:
         """Publish the results of the finished ticks: send their messages, answer waiting callers, and run `on_insert` callbacks.

@@ -17,6 +17,7 @@ from typing import Any
 import msgspec
 from msgspec.msgpack import Decoder
 
+from bloompy.base.row_sizes import text_bytes
 from bloompy.errors import BloomError, WireError
 from bloompy.errors.private_values import summarized
 from bloompy.language.ir.program import Program
@@ -337,13 +338,7 @@ def _clearly_exceed(rows: Sequence[PlainRow], size_bytes: int) -> bool:
     For example, 250 replies may share one value of 1 MB, and encoding them together would make 250 copies just to learn their size.
     """
     # One row tells whether it is worth reading all.
-    return len(rows) > 1 and len(rows) * _text_bytes(rows[len(rows) // 2]) > size_bytes and sum(map(_text_bytes, rows)) > size_bytes
-
-
-def _text_bytes(row: PlainRow) -> int:
-    """Return the length of the strings and bytes in a row, including those near the start of its tuples."""
-    values = [*row, *[item for value in row if type(value) is tuple for item in value[:8]]]
-    return sum([len(value) for value in values if type(value) is str or type(value) is bytes])
+    return len(rows) > 1 and len(rows) * text_bytes(rows[len(rows) // 2]) > size_bytes and sum(map(text_bytes, rows)) > size_bytes
 
 
 def _would_be_refused(schema: Schema, rows: list[PlainRow], *, is_fast: bool) -> bool:

@@ -22,7 +22,7 @@ class Queue:
     def __init__(self, budget, size):
         self.queued_bytes = 0
         self.is_discarded = False
-        assert self.send(budget, size)
+        assert all(self.send(budget, 1) for _ in range(size))
 
     def send(self, budget, size):
         is_admitted = budget.admits(self, size)
@@ -47,7 +47,7 @@ class Queue:
     ],
 )
 async def test_who_loses_when_all_queues_are_full(sizes, stalled, frame, is_admitted, discarded):
-    budget = SendBudget(100)
+    budget = SendBudget(100, 200)
     queues = [Queue(budget, size) for size in sizes]
     for _ in range(2):
         for number, queue in enumerate(queues):
@@ -58,6 +58,21 @@ async def test_who_loses_when_all_queues_are_full(sizes, stalled, frame, is_admi
         budget._sample()
     assert Queue(budget, 0).send(budget, frame) == is_admitted
     assert [number for number, queue in enumerate(queues) if queue.is_discarded] == discarded
+    budget.close()
+
+
+@pytest.mark.parametrize(("is_tight", "admitted_count"), [(False, 4), (True, 2)])
+async def test_a_frame_counts_in_full_until_its_last_byte_has_left(is_tight, admitted_count):
+    budget = SendBudget(100, 200)
+    if is_tight:
+        budget.tighten()
+    queues = [Queue(budget, 0) for _ in range(6)]
+    for queue in queues:
+        if queue.send(budget, 45):
+            queue.queued_bytes = 1
+    assert sum(queue.queued_bytes for queue in queues) == admitted_count
+    queues[0].queued_bytes = 0
+    assert queues[-1].send(budget, 45)
     budget.close()
 
 
@@ -77,7 +92,7 @@ async def test_clients_that_stop_reading_share_one_limit_and_lock_nobody_out(kin
             while server.dropped == dropped:
                 transport.send(client.address, bytes(100_000))
             queues = [*transport.incoming, *transport.outgoing.values(), transport.return_paths]
-            assert 0 < sum(queue.queued_bytes for queue in queues) <= 2_010_000
+            assert 0 < sum(queue.queued_bytes for queue in queues) <= 1_510_000
             await asyncio.sleep(0)
         modest = await stack.enter_async_context(Node(Messages()))
         await until(lambda: all(usage.idle_samples >= 2 for usage in transport.send_budget._usage.values()))

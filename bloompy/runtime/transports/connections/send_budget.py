@@ -7,9 +7,12 @@ a frame in two, so the only way to make room is to end that connection.
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from typing import Protocol
 
-from attrs import define
+from attrs import Factory, define
+
+from bloompy.base.heap_trim import trim_heap
 
 FREE_BYTES = 16 * 1024
 """A frame of at most this size needs no room if nothing else waits for its peer, because the kernel nearly always takes it at once."""
@@ -17,6 +20,8 @@ SAMPLE_S = 0.25
 """While frames wait, the budget checks at this interval which queues have moved."""
 _STALLED_SAMPLES = 2
 """One sample without progress proves nothing, because this node itself may have been in a long tick."""
+_TRIM_BYTES = 16_000_000
+"""While the queues are this large, each sample trims the heap, which their frames would leave full of holes."""
 
 
 class SendQueue(Protocol):
@@ -37,21 +42,41 @@ class _Usage:
     Attributes:
         unmoved_bytes: the size that the queue has if nothing has left it since the last sample.
         idle_samples: for how many samples in a row nothing has left it.
+        frames: the sizes of the latest frames, oldest first.
+        frames_bytes: their sum.
     """
 
     unmoved_bytes: int
     idle_samples: int = 0
+    frames: deque[int] = Factory(deque)
+    frames_bytes: int = 0
+
+    def add(self, frame_bytes: int) -> None:
+        """Count a new frame."""
+        self.unmoved_bytes += frame_bytes
+        self.frames.append(frame_bytes)
+        self.frames_bytes += frame_bytes
+
+    def held_bytes(self, queued_bytes: int) -> int:
+        """Return the memory of the queue at this size. A frame stays in memory as a whole until its last byte has left."""
+        while self.frames and self.frames_bytes - self.frames[0] >= queued_bytes:
+            self.frames_bytes -= self.frames.popleft()
+        return max(self.frames_bytes, queued_bytes)
 
 
 class SendBudget:
-    """Lets one queue take `peer_bytes`, and all queues together twice as much."""
+    """Lets one queue take `peer_bytes`, and all queues together `total_bytes`."""
 
-    def __init__(self, peer_bytes: int) -> None:
+    def __init__(self, peer_bytes: int, total_bytes: int) -> None:
         self._peer_bytes = peer_bytes
-        self._total_bytes = 2 * peer_bytes
+        self._total_bytes = total_bytes
         self._usage: dict[SendQueue, _Usage] = {}
         self._used_bytes = 0  # an upper bound, since the queues don't report what leaves them
         self._timer: asyncio.TimerHandle | None = None
+
+    def tighten(self) -> None:
+        """Give all queues together only the room of one. A server whose clients retry does this, since a dropped reply is not lost."""
+        self._total_bytes = self._peer_bytes
 
     def admits(self, queue: SendQueue, frame_bytes: int) -> bool:
         """Return whether a frame may join a queue, and count it if so. This may discard other queues."""
@@ -63,7 +88,7 @@ class SendBudget:
             return False
         if not queued_bytes or queue not in self._usage:
             self._usage[queue] = _Usage(queued_bytes)
-        self._usage[queue].unmoved_bytes += frame_bytes
+        self._usage[queue].add(frame_bytes)
         self._used_bytes += frame_bytes
         if self._timer is None:
             self._timer = asyncio.get_running_loop().call_later(SAMPLE_S, self._sample)
@@ -75,7 +100,7 @@ class SendBudget:
         Stalled queues go first. A queue that still moves goes only if it has far more than its share, since otherwise peers with equal
         queues would push each other out, and none would get its frames.
         """
-        sizes = {other: size for other in self._usage if (size := other.queued_bytes)}
+        sizes = {other: size for other, usage in self._usage.items() if (size := usage.held_bytes(other.queued_bytes))}
         self._used_bytes = sum(sizes.values())
         fair_bytes = 2 * (sizes.pop(queue, 0) + frame_bytes)
         stalled = {other for other in sizes if self._usage[other].idle_samples >= _STALLED_SAMPLES}
@@ -98,7 +123,9 @@ class SendBudget:
             usage.unmoved_bytes = queued_bytes
             if not queued_bytes:
                 del self._usage[queue]
-        self._used_bytes = sum(usage.unmoved_bytes for usage in self._usage.values())
+        self._used_bytes = sum(usage.held_bytes(usage.unmoved_bytes) for usage in self._usage.values())
+        if self._used_bytes >= _TRIM_BYTES:
+            trim_heap()
         self._timer = asyncio.get_running_loop().call_later(SAMPLE_S, self._sample) if self._usage else None
 
     def close(self) -> None:
