@@ -30,6 +30,7 @@ from bloompy.errors import (
 )
 from bloompy.errors.private_values import WITHHELD
 from bloompy.language.ir.nodes import Collection
+from bloompy.runtime.calls.bulk_repeats import BULK_BYTES
 from bloompy.runtime.calls.overload_policy import FEW_REQUESTS
 from bloompy.runtime.calls.pending_call import PendingCall, ReplyFuture
 from bloompy.runtime.calls.reply_matching import NO_MAJORITY_HINT
@@ -54,7 +55,7 @@ from bloompy_paxos.replication.admission import Admission
 from bloompy_paxos.replication.direct_requests import DirectRequests
 from bloompy_paxos.replication.fencing import HARMLESS, NOT_ADMITTED, WHILE_MUTED, Stamp, StampingCodec, has_joined, stamp_of
 from bloompy_paxos.replication.leading.call_records import UNSENDABLE_REPLY, Outcomes
-from bloompy_paxos.replication.leading.inputs import QUESTION, Arrival, InputQueue
+from bloompy_paxos.replication.leading.inputs import MAX_BULK_CALL_BYTES, QUESTION, Arrival, InputQueue
 from bloompy_paxos.replication.leading.leader import Leader
 from bloompy_paxos.replication.leading.results import Answer, Failure, Results, Ticked
 from bloompy_paxos.replication.log_port import LogPort, Restored
@@ -207,7 +208,7 @@ class ReplicaDriver(Driver):
             self._give_to_log(letters, HARMLESS, peer, frame)
             return
         if self.recorder is not None:
-            self.recorder.came(peer, frame, letters)
+            self.recorder.came_to_replica(peer, frame, letters)
         rows_by_channel = dict(self.outbox.received(peer, letters) if self.outbox.routers else letters)
         size_bytes = None if frame is None else len(frame)
         with self.machine.lock:
@@ -254,7 +255,10 @@ class ReplicaDriver(Driver):
             arrival = leader.calls.unknown(arrival, outcomes)
             self._tell_clients(outcomes)
             self.outbox.flush()
-        if arrival.rows and self._replica.queue.calls.is_crowded:
+        if arrival.rows and self._replica.queue.size_bytes > MAX_BULK_CALL_BYTES and (size_bytes or 0) >= BULK_BYTES:
+            # A refused call would come back at once. This way the client first probes, and so waits until the queue has moved.
+            self._send_busy_receipt(client, ticket.numbers, refused=[])
+        elif arrival.rows and self._replica.queue.calls.is_crowded:
             self._queue_behind_others(arrival, peer, size_bytes)
         else:
             self._queue(arrival, peer, size_bytes)

@@ -11,9 +11,9 @@ import pytest
 from bloompy import Bloom, channel, rule, table
 from bloompy.engine import dead_letter_limits
 from bloompy.errors import RequestFailed
-from bloompy_paxos.replication import replica
+from bloompy_paxos.replication import driver, replica
 from bloompy_paxos.replication.leading import call_records, leader
-from bloompy_paxos.replication.state import checkpoints
+from bloompy_paxos.replication.state import checkpoints, committed
 from bloompy_paxos.replication.state.entries import decode_command, encode
 from tests.groups.replicated_programs import followers, started
 from tests.groups.shared_classes import replicated
@@ -191,7 +191,7 @@ def test_a_follower_that_is_always_within_an_entry_truncates_its_log(monkeypatch
     assert follower.doc.rows() == {(no % 3, f"{no:5000}") for no in range(27, 30)}
 
 
-@pytest.mark.parametrize("sizes", [[1_000] * 40, [10] * 40, [10, 20_000, 10, 10], [0]])
+@pytest.mark.parametrize("sizes", [[1_000] * 40, [10] * 40, [10, 20_000, 10, 10], [0], [10] * 20 + [3_000] * 30])
 def test_the_slices_of_a_checkpoint_are_bounded_in_bytes(monkeypatch, sizes):
     monkeypatch.setattr(checkpoints, "SLICE_BYTES", 5_000)
     table = Mock(number=1, stored_form=list)
@@ -205,3 +205,40 @@ def test_the_slices_of_a_checkpoint_are_bounded_in_bytes(monkeypatch, sizes):
     assert {key[4:]: row for written in slices for key, row in written} == rows
     assert max(sum(len(row) for _, row in written) for written in slices) <= 5_000 + max(sizes)
     assert len(slices) <= 1 + sum(sizes) // 5_000
+
+
+@pytest.mark.parametrize("sizes", [[10] * 20 + [3_000] * 30, [3_000, 10, 10] * 20])
+def test_a_snapshot_of_a_few_large_rows_has_small_slices(monkeypatch, sizes):
+    monkeypatch.setattr(committed, "SNAPSHOT_SLICE_BYTES", 5_000)
+    monkeypatch.setattr(committed, "UNSLICED_BYTES", 20_000)
+    sim, group = started(replicated(Docs, keep=2))
+    follower = followers(group)[0]
+    state = group.leader._host.replica.state
+    assert not state.needs_slices
+    follower.crash()
+    client = sim.add(Wire, "client")
+    for key, size in enumerate(sizes):
+        client.send("put", ("g", key, key, "x" * size))
+        sim.run(for_s=0.05)
+    sim.run(for_s=1)
+    assert state.needs_slices
+    assert max(len(change.rows) for change in state.frozen_slices()) < 8_500
+    follower.restart()
+    sim.run(for_s=5)
+    assert follower.doc.rows() == {(key, "x" * size) for key, size in enumerate(sizes)}
+
+
+def test_large_calls_wait_in_their_clients(monkeypatch):
+    monkeypatch.setattr(driver, "MAX_BULK_CALL_BYTES", 50_000)
+    sim, group = started(replicated(Docs))
+    clients = [sim.add(Wire, f"client{number}") for number in range(10)]
+    for client in clients:
+        result(sim, fetch(client, 0, 0))
+    queue = group.leader._host.replica.queue
+    sizes = []
+    add = queue._add
+    monkeypatch.setattr(queue, "_add", lambda *arguments: (add(*arguments), sizes.append(queue.size_bytes)))
+    replies = [fetch(client, "x" * 20_000, 0) for client in clients]
+    assert [result(sim, reply).client for reply in replies] == [client.address for client in clients]
+    assert 50_000 < max(sizes) < 75_000
+    assert {run.times for run in group.leader.runs} == {1}

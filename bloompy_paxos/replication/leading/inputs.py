@@ -41,6 +41,8 @@ MAX_PART_BYTES = 8_000_000
 """The limit for one message, and for the rows of one insert. An input must fit into a frame."""
 MAX_QUEUED_BYTES = 64_000_000
 """While this much input waits, a member drops further messages, and an insert raises an error."""
+MAX_BULK_CALL_BYTES = 24_000_000
+"""While this much input waits, a member already drops the calls that come as bulk data. Their clients repeat them."""
 _ITEM_BYTES = 100
 """Each item counts this much more, so that the limit also bounds the memory for many small ones."""
 

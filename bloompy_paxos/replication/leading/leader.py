@@ -42,7 +42,7 @@ from bloompy_paxos.replication.state.row_codecs import RowCodecs, Rows
 from bloompy_paxos.replication.state.table_codecs import ForeignTable, OwnTable
 from bloompy_paxos.replication.state.tables import MachineTables
 
-ENTRY_REPLY_BYTES = 8_000_000
+ENTRY_REPLY_BYTES = 2_000_000
 """Once the replies of an entry have this size, the leader runs no further calls in it, and their clients repeat them."""
 
 _LOG = logging.getLogger("bloompy.node")

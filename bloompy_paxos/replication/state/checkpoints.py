@@ -16,6 +16,7 @@ from typing import Any
 
 import msgspec
 
+from bloompy.base.row_sizes import count_until
 from bloompy.engine.rows.tick_types import DurableChanges
 from bloompy.errors import StoreError
 from bloompy.schema import Key, PlainRow, parse_schema
@@ -189,17 +190,18 @@ class CheckpointWriter:
         while self._writing and room and room_bytes > 0:
             table, remaining = self._writing[0]
             items = list(islice(remaining, count))
+            if len(items) < count:
+                self._writing.popleft()
+            if (fitting := count_until([row for _, row in items], room_bytes)) < len(items):
+                self._writing.appendleft((table, iter(items[fitting:])))
+                del items[fitting:]
             prefix = store_key(table.number, b"")
             encoded = [(prefix + key, row) for key, row in table.stored_form(items)]
             moved.update(encoded)
             size_bytes = sum([len(row) for _, row in encoded if row is not None])
             room -= len(items)
             room_bytes -= size_bytes
-            if len(items) < count:
-                self._writing.popleft()
-                count = 1
-            else:
-                count = min(10 * count, room, 1 + count * room_bytes // (size_bytes or 1))
+            count = 1 if len(items) < count else min(10 * count, room, 1 + count * room_bytes // (size_bytes or 1))
         deleted: dict[str, list[Key]] = {ROWS: [key for key, row in moved.items() if row is None]}
         upserted: dict[str, list[PlainRow]] = {ROWS: [item for item in moved.items() if item[1] is not None]}
         if not self._writing:

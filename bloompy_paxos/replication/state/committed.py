@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain, islice
 from typing import Any
 
+from bloompy.base.row_sizes import count_until, text_bytes
 from bloompy.errors import GroupMismatch, StoreError, WireError
 from bloompy.runtime.stores.migration.schema_changes import MIGRATION_HINT
 from bloompy.schema import Key, PlainRow
@@ -27,6 +28,8 @@ SNAPSHOT_SLICE_ROWS = 2_000
 """A slice of a snapshot has at most this many rows. A state with more rows needs slices."""
 SNAPSHOT_SLICE_BYTES = 250_000
 """The size that slices of large rows aim at."""
+UNSLICED_BYTES = 2_000_000
+"""A larger state needs slices, too, because both the sender and the receiver of a whole snapshot make several copies of it."""
 
 
 class CommittedState:
@@ -91,8 +94,11 @@ class CommittedState:
 
     @property
     def needs_slices(self) -> bool:
-        """Whether `all_rows` would take long."""
-        return sum(len(self._by_key(table)) for table in self.codecs.values()) > SNAPSHOT_SLICE_ROWS
+        """Whether `all_rows` would take long, or much memory."""
+        tables = [self._by_key(table) for table in self.codecs.values()]
+        if sum(map(len, tables)) > SNAPSHOT_SLICE_ROWS:
+            return True
+        return sum(text_bytes(row) for table in tables for row in table.values()) > UNSLICED_BYTES
 
     def frozen_slices(self) -> Iterator[Change]:
         """Return `all_rows` in small changes, each of which is encoded when you ask for it. Later entries do not affect them."""
@@ -238,9 +244,12 @@ class CommittedState:
 def _slices_of(table: TableCodec, rows: Iterator[Any]) -> Iterator[Change]:
     """Encode rows in slices. The size of each slice tells how many rows the next one can have."""
     count = 1
-    while some := list(islice(rows, count)):
+    waiting: list[Any] = []
+    while waiting := [*waiting, *islice(rows, max(count - len(waiting), 0))]:
+        fitting = count_until(waiting[:count], SNAPSHOT_SLICE_BYTES)
+        some, waiting = waiting[:fitting], waiting[fitting:]
         change = (
             change_of_stored(table.number, dict(some)) if isinstance(table, ForeignTable) else table.encode((), some, is_committed=True)
         )
         yield change
-        count = max(min(10 * count, SNAPSHOT_SLICE_ROWS, count * SNAPSHOT_SLICE_BYTES // len(change.rows)), 1)
+        count = max(min(10 * count, SNAPSHOT_SLICE_ROWS, len(some) * SNAPSHOT_SLICE_BYTES // len(change.rows)), 1)
