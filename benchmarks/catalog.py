@@ -37,6 +37,7 @@ GUARDS = [
     "snapshots",
     "overload",
     "overloaded_services",
+    "overloaded_memory",
     "cliffs",
     "data_path",
     "file_reads",

@@ -55,11 +55,11 @@ def children_cpu_s() -> float:
     return usage.ru_utime + usage.ru_stime
 
 
-def peak_memory_bytes() -> int:
-    """Return the most memory of this process. On Linux, `getrusage` would also count that of the parent before `exec`."""
-    if sys.platform == "darwin":
+def peak_memory_bytes(pid: int | None = None) -> int:
+    """Return the most memory of this process, or on Linux of another. There `getrusage` would also count the parent's before `exec`."""
+    if sys.platform == "darwin" and pid is None:
         return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-    [line] = [line for line in Path("/proc/self/status").read_text().splitlines() if line.startswith("VmHWM")]
+    [line] = [line for line in Path(f"/proc/{pid or 'self'}/status").read_text().splitlines() if line.startswith("VmHWM")]
     return int(line.split()[1]) * 1024
 
 
