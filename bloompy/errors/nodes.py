@@ -1,5 +1,7 @@
 """Errors in a node's store, transport and calls (BLM4xx)."""
 
+from typing import Any
+
 from bloompy.errors.base import BloomError
 from bloompy.errors.evaluation import UsageError
 
@@ -114,6 +116,12 @@ class CallTimeout(BloomError, TimeoutError):
 
     code = "BLM404"
 
+    reason = ""
+    """The part of the message that says why no reply has come, if that is known."""
+
+    retry: Any
+    """If you have called an operation, `error.retry()` and `await error.retry.aio()` repeat that call, and it takes effect only once."""
+
 
 class NodeStopped(BloomError):
     """You called a node, client, server or local cluster that is not running.
@@ -189,6 +197,9 @@ class RequestFailed(CallTimeout):
 
     code = "BLM411"
 
+    is_about_ticket = False
+    """Whether a group merely has no record of the call. A request with an id of its own can then be sent again."""
+
 
 class GroupSealed(CallTimeout):
     """A `call` went to a group that `bloompy group seal` has sealed. The request has no effect.
@@ -251,3 +262,43 @@ class UnknownServer(UsageError, KeyError):
 
     def __str__(self) -> str:
         return str(self.args[0])  # `KeyError` would put the message in quotes.
+
+
+class Refused(BloomError):
+    """An operation has raised an exception, so its call has changed nothing.
+
+    The error has the text of that exception, and is also an instance of its class, if the service's own module or Python defines it.
+    You can therefore catch either.
+
+    Example:
+        from bloompy import operation
+
+        class Shop(Bloom):
+            @operation
+            def buy(self, count: int) -> None:
+                if count < 1:
+                    raise ValueError("buy at least one")
+
+        Shop().buy(0)
+    """
+
+    code = "BLM417"
+
+
+class Withdrawn(CallTimeout):
+    """A call of an operation with `waits=True` has stopped waiting, and the service has confirmed that no rule will answer it.
+
+    Either its timeout has passed, or too many other calls are waiting. It is safe to call again.
+    """
+
+    code = "BLM418"
+
+
+class WatchLost(BloomError):
+    """A watch has ended, because the service no longer has all changes since the last one that you read.
+
+    That happens if you read too slowly, or if the service was restored, has changed the collection's columns, or has restarted without
+    durable tables. Start a new watch, which begins with a new snapshot.
+    """
+
+    code = "BLM419"

@@ -14,6 +14,7 @@ from bloompy.base.source_span import Span
 from bloompy.base.user_code.ownership import is_ours
 from bloompy.errors import DeclarationError
 from bloompy.language.analysis.rule_authors import is_users_rule
+from bloompy.language.compiler.operations import is_operation
 from bloompy.language.compiler.source_lookup import class_syntax
 from bloompy.language.declarations.inner_programs import ModuleDeclaration
 from bloompy.language.ir import nodes
@@ -77,7 +78,11 @@ def users_requests(cls: type[Any], program: nodes.Program) -> frozenset[str]:
     sources = (reference.collection for rule in feeding for reference in references(rule, {}))
     read |= {name for name in sources if program.by_name[name].kind in ("loopback", "input")}
     filled = {rule.head for rule in program.rules if rule.operator != "<~"}
-    return frozenset(name for name in read - filled if program.by_name[name].kind in ("channel", "loopback", "stdio", "input"))
+    requests = {name for name in read - filled if program.by_name[name].kind in ("channel", "loopback", "stdio", "input")}
+    # Generated rules stand between an operation and its channels, such as `book.call3`.
+    operations = {name for name in read if is_operation(name, program.by_name)}
+    channels = (collection.name for collection in program.collections if collection.kind == "channel")
+    return frozenset(requests | {name for name in channels if name.rpartition(".")[0] in operations})
 
 
 def _batched_modules(cls: type[Any]) -> Iterator[str]:

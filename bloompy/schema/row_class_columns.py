@@ -145,10 +145,25 @@ def columns_with_arguments(row_type: Any) -> list[Column]:
 
 def _flags_of(cls: type, name: str) -> _FieldFlags:
     """Return what the class body says about a field, besides its type."""
-    value = cls.__dict__.get(name, _NO_DEFAULT)
+    return _as_flags(cls.__dict__.get(name, _NO_DEFAULT))
+
+
+def _as_flags(value: Any) -> _FieldFlags:
     if value is private:  # Users may write `private` without parentheses.
         return _FieldFlags(private=True)
     return value if isinstance(value, _FieldFlags) else _FieldFlags(default=value)
+
+
+def column_of_argument(parameter: inspect.Parameter, annotation: Any, resolve: Resolve, span: Span) -> tuple[Column, Any]:
+    """Return the column for an argument of an operation, and its default or `Parameter.empty`. It may be `private()`, like a field.
+
+    Raises:
+        SchemaError: the type cannot be used, or the column cannot hold the default.
+    """
+    flags = _as_flags(_NO_DEFAULT if parameter.default is parameter.empty else parameter.default)
+    column_type, type_text = resolve_type(parameter.name, annotation, resolve, span)
+    column = Column(parameter.name, column_type, "" if column_type is Any else type_text, key=False, private=flags.private)
+    return column, parameter.empty if flags.default is _NO_DEFAULT else _checked_default(column, flags.default, span)
 
 
 def defaults_of_fields(cls: type, columns: list[Column], span: Span) -> dict[str, Any]:

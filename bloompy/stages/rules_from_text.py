@@ -10,6 +10,7 @@ import builtins
 import itertools
 import re
 import textwrap
+from collections.abc import Mapping
 from typing import Any
 
 from attrs import evolve
@@ -62,7 +63,7 @@ def stated_at(program: Program, kind: str, text: str, near: str, caller: Span) -
         raise StageError(f"{text!r:.200} is not the text of a statement", caller, hint='pass a string such as "self.path <= self.link"')
     label = _unused_label(program, near or kind)
     try:
-        rules, temporaries = _compile_text(program, _KINDS[kind], text, label.rpartition(".")[2])
+        rules, temporaries = compile_text(program, _KINDS[kind], text, label.rpartition(".")[2], {})
     except SyntaxError as error:
         if isinstance(error, RuleError):
             message = error.message
@@ -104,14 +105,18 @@ def _unused_label(program: Program, near: str) -> str:
     return next(label for label in labels if label.rpartition(".")[2] not in used_names)
 
 
-def _compile_text(program: Program, kind: MethodKind, text: str, method_name: str) -> tuple[list[Rule], list[Collection]]:
+def compile_text(
+    program: Program, kind: MethodKind, text: str, method_name: str, names: Mapping[str, Any]
+) -> tuple[list[Rule], list[Collection]]:
     """Compile `text` as the body of a rule method of the program. Return the rules, and the temporaries that they need.
+
+    The text may also use the globals in `names`, which the caller must then replace in the rules.
 
     Raises:
         SyntaxError: the text is not valid Python, is not a valid rule, or uses a global name that is not a builtin.
     """
     source = f"def {method_name}(self):\n{textwrap.indent(textwrap.dedent(text), '    ')}\n"
-    function = exec_source(source, {"__name__": __name__, "agg": agg})[method_name]
+    function = exec_source(source, {"__name__": __name__, "agg": agg, **names})[method_name]
     # The program is flat, so recover its inner modules from the dotted names: "a.b.put" implies the modules "a" and "a.b".
     paths = (name.split(".") for name in (*program.by_name, *program.parameters) if ":" not in name)
     modules = frozenset(".".join(path[:end]) for path in paths for end in range(1, len(path)))
@@ -125,7 +130,7 @@ def _compile_text(program: Program, kind: MethodKind, text: str, method_name: st
 
     rules = [rebuild(rule, by_full_name) for rule in method.rules]
     for node in (node for rule in rules for node in expressions(rule.query)):
-        if isinstance(node, Global) and not hasattr(builtins, node.name):
+        if isinstance(node, Global) and not hasattr(builtins, node.name) and node.name not in names:
             raise StageError(f"{node.name} is not defined", hint="use only `self`, `agg` and Python's builtins; write values into the text")
     return rules, method.temporaries
 

@@ -348,6 +348,11 @@ class ReplicaDriver(Driver):
         if send is not None and not call.answer.done():
             send(call)
 
+    @property
+    def is_sent(self) -> bool:
+        """False, because this driver only carries a call while it holds the request back."""
+        return False
+
     def lack_of_majority(self) -> str:
         """Return why the group seems to have no majority, or "" if this replica knows a leader."""
         return "" if self.gate.leader else f"{self.machine.member} knows no leader, which needs a majority of the members"

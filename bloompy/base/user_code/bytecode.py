@@ -271,3 +271,8 @@ def _updated_attributes(operations: Sequence[_Operation]) -> tuple[str, ...]:
     assigned = {name for kind, name in operations if kind == "store attribute"}
     filled = {name for path in paths for name, method in pairwise(path) if method in WRITING_METHODS}
     return tuple(sorted(read & assigned | filled))
+
+
+def is_at_raise(code: CodeType, offset: int) -> bool:
+    """Return whether the instruction at an offset, such as the last one in a traceback, belongs to a `raise` or a failing `assert`."""
+    return dis.opname[code.co_code[offset]] == "RAISE_VARARGS"

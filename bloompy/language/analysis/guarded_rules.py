@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Sequence, Set
 from attrs import evolve, frozen
 
 from bloompy.language.analysis.dependencies import Reference, reads_tick, references
-from bloompy.language.analysis.rule_authors import is_servers_file, is_written_by_user
+from bloompy.language.analysis.rule_authors import READING, is_servers_file, is_written_by_user
 from bloompy.language.analysis.transient_collections import EVENTS
 from bloompy.language.analysis.waiting_rules import is_waiting
 from bloompy.language.ir.nodes import Program, Rule, Select
@@ -71,7 +71,7 @@ class _IdleTick:
 
     def __init__(self, program: Program) -> None:
         self._program = program
-        self._rules = [rule for rule in program.rules if rule.kind != "bootstrap"]
+        self._rules = [rule for rule in program.rules if rule.kind != "bootstrap" and READING not in rule.made]
         self._references = {id(rule): references(rule, program.schemas) for rule in self._rules}
         self._read_names = {key: {read.collection for read in reads} for key, reads in self._references.items()}
         self._required_names = {key: {read.collection for read in reads if read.required} for key, reads in self._references.items()}

@@ -8,6 +8,16 @@ from bloompy.language.ir.nodes import Rule
 INPUT_GUARD = "one_input_in_each_tick"
 """The name of the invariants that `bloompy/program/losing_inputs.py` adds to a module."""
 
+SERVED = "served"
+"""The last entry in `Rule.made` of each rule that bloompy adds to serve the clients of a class (`bloompy/runtime/services`)."""
+READING = "reading"
+"""The entry before it, if such a rule only serves reads and watches. No row of the user can make it fail in a tick without input."""
+
+
+def is_served(rule: Rule) -> bool:
+    """Return whether bloompy has added a rule to serve the clients of a class."""
+    return rule.made[-1:] == (SERVED,)
+
 
 def is_written_by_user(rule: Rule) -> bool:
     """Return whether a user has written a rule. A generated rule may point at the user's declaration, but it has no method's scope."""

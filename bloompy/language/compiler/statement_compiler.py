@@ -26,6 +26,8 @@ from bloompy.language.compiler.class_scope import ClassScope
 from bloompy.language.compiler.column_spelling import with_declared_spelling
 from bloompy.language.compiler.comprehension_compiler import queries
 from bloompy.language.compiler.mistakes.statement_errors import assigned_twice_error, statement_error
+from bloompy.language.compiler.operation_bodies import as_loop_over_calls
+from bloompy.language.compiler.operations import Operation
 from bloompy.language.compiler.rule_decorators import RuleMethod
 from bloompy.language.compiler.source_lookup import function_syntax
 from bloompy.language.compiler.super_calls import without_super_calls
@@ -57,6 +59,8 @@ class StatementCompiler:
         self.method = method
         syntax = with_declared_spelling(function_syntax(method.function), scope.column_spellings)
         body = without_super_calls(without_docstring(syntax.body), method.function)
+        if isinstance(method, Operation):
+            body = as_loop_over_calls(method, body)
         self.names = MethodNames(method, scope, body)
         check_syntax_is_known(self.names, body)
         self.body = without_unpacking(self.names, body)

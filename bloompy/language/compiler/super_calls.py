@@ -42,12 +42,25 @@ def without_super_calls(body: list[ast.stmt], function: FunctionType) -> list[as
 
 
 def _is_super_call(node: ast.expr | None, function: FunctionType) -> bool:
-    """Return whether an expression is `super().name()` or `super(OwnClass, self).name()`, with the name of this method."""
+    """Return whether an expression is `super().name()` or `super(OwnClass, self).name()`, with the name of this method.
+
+    An operation must pass on its own arguments, because the inherited rules read the same calls.
+    """
     match node:
-        case ast.Call(ast.Attribute(ast.Call(ast.Name("super"), arguments, []), function.__name__), [], []):
+        case ast.Call(ast.Attribute(ast.Call(ast.Name("super"), arguments, []), function.__name__), passed, keywords):
+            code = function.__code__
+            own = code.co_varnames[1 : code.co_argcount + code.co_kwonlyargcount]
+            given = dict(zip(own, map(ast.unparse, passed), strict=False)) | {str(word.arg): ast.unparse(word.value) for word in keywords}
+            if len(passed) + len(keywords) != len(own) or any(given.get(name) != name for name in own) or _assigns_any(function, own):
+                return False
             own_class = function.__qualname__.rpartition(".")[0].rpartition(".")[2]
             return [*map(ast.unparse, arguments)] in ([], [own_class, function.__code__.co_varnames[0]])
     return False
+
+
+def _assigns_any(function: FunctionType, names: tuple[str, ...]) -> bool:
+    nodes = all_nodes(*function_syntax(function).body) if names else ()
+    return any(isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store) and node.id in names for node in nodes)
 
 
 def _may_return(statement: ast.stmt) -> bool:

@@ -97,3 +97,13 @@ def added_values(added: Any, schema: Schema, span: Span) -> dict[str, Any]:
         except RowError as error:
             raise DeclarationError(f"added= has a value that does not fit its column: {error.message}", span, hint=error.hint) from None
     return values
+
+
+def public_option(public: object, schema: Schema, span: Span) -> dict[str, bool]:
+    """Return the option for `public=`. Raise DeclarationError if clients must not see these columns."""
+    if not isinstance(public, bool):
+        raise DeclarationError(f"public={public!r:.80} must be True or False", span, hint="to choose who may read, pass users= to the node")
+    if public and (hidden := [column.name for column in schema.columns if column.private]):
+        hint = "make a scratch with the other columns public instead"
+        raise DeclarationError(f"a collection with the private column {hidden[0]!r} cannot be public", span, hint=hint)
+    return {"public": True} if public else {}

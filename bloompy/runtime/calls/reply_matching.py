@@ -253,6 +253,12 @@ class PendingCalls:
                 ]
                 near_misses.append(f"{short_repr(row)}, whose {' and '.join(differing)}")
         message = f"no answer to {call.request!r} {short_repr(call.row)} came in {reply!r} within {timeout_s:g} s"
+        error = self._timeout_error(call, message, near_misses, names)
+        error.reason = "" if near_misses and "; instead came" in error.message else error.message.removeprefix(message).lstrip(":; ")
+        return error
+
+    def _timeout_error(self, call: PendingCall, message: str, near_misses: list[str], names: list[str]) -> CallTimeout:
+        """Add the likely cause to the message of a timeout. `names` has the columns in which the `near_misses` should have matched."""
         if (rejection := self._outbox.find_rejection(call)) is not None:
             address, cause = rejection
             error = CallTimeout(f"{message}: the handshake with {address} fails: {cause.message}", hint=cause.hint)
