@@ -11,7 +11,7 @@ from attrs import evolve
 
 import bloompy_fs
 import bloompy_paxos
-from bloompy import Bloom, bootstrap, channel, expired, periodic, rule, table
+from bloompy import Bloom, bootstrap, channel, connect, expired, operation, periodic, rule, table
 from bloompy.errors import CallTimeout, RequestFailed
 from bloompy.sim import Simulation
 from bloompy.stages import partitioned
@@ -115,6 +115,39 @@ class UserService:
 
     def close(self):
         self.sim.close()
+
+
+# fmt: off
+class Operations(Server):
+    @operation
+    def fetch(self, no: int, body: bytes, wanted: str) -> tuple[bytes, int]:
+        self.served <+ (no,)
+        return self.document[wanted].body, sum(w.n for w in self.weight if w.n != no)
+# fmt: on
+
+
+class OperationService(UserService):
+    """The same work as an operation, whose clients repeat their requests."""
+
+    @asynccontextmanager
+    async def client(self, timeout_s=TIMEOUT_S, is_deaf=False):
+        name = f"client{next(self._names)}"
+        service = connect(Operations, "service", sim=self.sim, name=name, timeout_s=timeout_s).start()
+
+        async def request(kind):
+            body = LARGE if kind == "large request" else b""
+            try:
+                await service.fetch.aio(next(self._numbers), body, {"large reply": "large", "failing": "missing"}.get(kind, "small"))
+            except RequestFailed:
+                return kind == "failing"
+            except CallTimeout:
+                return False
+            return True
+
+        if is_deaf:
+            await request("small")
+            self.sim.hold("service", name)
+        yield request
 
 
 def fewer_open_requests(program):
@@ -232,6 +265,7 @@ class BatchServer(Server):
 
 
 _Replicated = replicated(Server)
+_ReplicatedOperations = replicated(Operations)
 _Partitioned = partitioned(Server, by=("ask.no", "hello.sender"))
 
 SERVICES = {
@@ -239,6 +273,8 @@ SERVICES = {
     "batches": lambda seed: UserService(BatchServer, seed),
     "replicated": lambda seed: UserService(_Replicated, seed),
     "partitioned": lambda seed: UserService(_Partitioned, seed),
+    "operations": lambda seed: OperationService(Operations, seed),
+    "replicated-operations": lambda seed: OperationService(_ReplicatedOperations, seed),
     "store": Store,
     "namenode": NameNode,
 }

@@ -21,7 +21,7 @@ def check_cell(name, load, seed=0):
     assert cell.recovery_s <= 2 * TIMEOUT_S, (name, load, cell)
     assert cell.queued <= _MOST_QUEUED_BYTES, (name, load, cell)
     # While a group replaces a leader whose disk is full, it really sends no heartbeats.
-    assert cell.suspicions == 0 or (name, load) == ("replicated", "full-disk"), (name, load, cell)
+    assert cell.suspicions == 0 or (name.startswith("replicated") and load == "full-disk"), (name, load, cell)
 
 
 @pytest.mark.parametrize(
@@ -29,6 +29,7 @@ def check_cell(name, load, seed=0):
     [
         *[("node", "burst"), ("node", "125%"), ("batches", "burst"), ("batches", "300%")],
         *[("replicated", "burst"), ("replicated", "300%"), ("partitioned", "failing"), ("store", "burst")],
+        ("operations", "300%"),
     ],
 )
 def test_a_service_copes_with_a_load(name, load):

@@ -34,7 +34,6 @@ from bloompy.language.ir.nodes import (
     Select,
 )
 from bloompy.language.ir.query_cache import cached_per_query
-from bloompy.language.ir.rewrite import STAGE
 from bloompy.language.ir.walk import expressions_of_clauses, parts
 from bloompy.schema import Row
 
@@ -123,8 +122,6 @@ class _NameCollector:
                 self._visit_python(expression, use)
             case Global(name):
                 self.uses[use._replace(path=(name, *use.path))] = None
-            case Method(name) if ":" in name and not name.startswith(STAGE):
-                pass  # This is one of our functions that serve clients, which never change.
             case Method(name) | Parameter(name):
                 self.uses[use._replace(origin="self", path=("self", name, *use.path))] = None
             case Const(str(text)):

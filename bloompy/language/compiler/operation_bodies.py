@@ -13,9 +13,12 @@ from __future__ import annotations
 
 import ast
 from copy import deepcopy
+from types import NoneType
 from typing import Any
 
+from bloompy.base.source_span import Span
 from bloompy.base.syntax_trees import all_nodes, names_in
+from bloompy.errors import DeclarationError
 from bloompy.language.compiler.operations import Operation
 
 
@@ -23,6 +26,8 @@ def as_loop_over_calls(operation: Operation[..., Any], body: list[ast.stmt]) -> 
     """Return the statements for the body of an operation. There are none if the body is empty, because other rules then answer."""
     if all(map(_does_nothing, body)):
         return []
+    if operation.result.type is NoneType:
+        _check_returns_nothing(operation, body)
     calls = f"{operation.function.__code__.co_varnames[0]}.{operation.__name__}"
     call = "call"
     while call in names_in(*body):
@@ -33,6 +38,18 @@ def as_loop_over_calls(operation: Operation[..., Any], body: list[ast.stmt]) -> 
     loop.end_lineno = body[-1].end_lineno
     loop.end_col_offset = body[-1].end_col_offset
     return [loop]
+
+
+def _check_returns_nothing(operation: Operation[..., Any], statements: list[ast.stmt]) -> None:
+    for statement in statements:
+        match statement:
+            case ast.Return(None | ast.Constant(None)) | ast.FunctionDef():
+                pass
+            case ast.Return():
+                message = f"{operation.__name__} returns a value, but is declared with `-> None`"
+                raise DeclarationError(message, Span.of(statement, operation.span.file), hint="declare the type of its result")
+            case ast.If() | ast.For():
+                _check_returns_nothing(operation, [*statement.body, *statement.orelse])
 
 
 def _does_nothing(statement: ast.stmt) -> bool:

@@ -25,6 +25,7 @@ from bloompy.language.analysis.dependencies import references
 from bloompy.language.compiler.class_scope import ClassScope
 from bloompy.language.compiler.column_spelling import with_declared_spelling
 from bloompy.language.compiler.comprehension_compiler import queries
+from bloompy.language.compiler.mistakes.misused_operations import check_uses_of_operations
 from bloompy.language.compiler.mistakes.statement_errors import assigned_twice_error, statement_error
 from bloompy.language.compiler.operation_bodies import as_loop_over_calls
 from bloompy.language.compiler.operations import Operation
@@ -63,6 +64,7 @@ class StatementCompiler:
             body = as_loop_over_calls(method, body)
         self.names = MethodNames(method, scope, body)
         check_syntax_is_known(self.names, body)
+        check_uses_of_operations(self.names, body, isinstance(method, Operation))
         self.body = without_unpacking(self.names, body)
         if isinstance(syntax, ast.AsyncFunctionDef):
             hint = "remove `async`, because rules cannot await anything"

@@ -144,6 +144,12 @@ class BusyReceipt(Receipt):
 BUSY = "busy"
 ANSWERED = "answered"
 FAILED = "failed"
+CALLER_FORGOTTEN = "the group has forgotten this client, or was restored, so it cannot tell whether the request has taken effect"
+REPLY_ERASED = (
+    "the request has run, but the group has erased the outcome, "
+    "because it needed the room for later replies or has not heard from this client for `keep_s`"
+)
+"""With one of these two reasons, a call has failed only because the group lacks the record of its ticket."""
 AMBIGUOUS = "ambiguous"
 """A reply has come, but it may be that of another call."""
 SEALED = "sealed"

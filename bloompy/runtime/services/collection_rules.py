@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Collection
 from functools import partial
 
 from bloompy.errors import RowError, WireError
@@ -52,8 +52,9 @@ def serve_collection(generated: GeneratedRules, collection: ServedCollection, pa
             f"(not m.call_given & {1 << bit} or r.{column} == m.{column})" for bit, column in enumerate(names) if column not in indexed
         ]
         join = f"if {tests[0]} for r in {rows} if {' and '.join(tests[1:]) or True}"
+        found = f"({row},)" if indexed == tuple(collection.schema.key_names) else f"agg.collect_set({row})"
         statements += [
-            f"{rows}.found <= ((m.call_caller, m.call_no, agg.collect_set({row})) for m in {rows}.read {join})",
+            f"{rows}.found <= ((m.call_caller, m.call_no, {found}) for m in {rows}.read {join})",
             f"self.bloompy.shown <= ((m.call_caller, packed_row({row})) for m in {rows}.selected {join})",
         ]
 
@@ -66,7 +67,7 @@ def serve_collection(generated: GeneratedRules, collection: ServedCollection, pa
     generated.add(name, "\n".join(statements), {"NAME": name, "PARTIAL": PARTIAL, "BY": (partitioned_by or "").encode(), **functions})
 
 
-def _answer(packer: Packer, rows: Set[PlainRow]) -> list[tuple[str, bytes]]:
+def _answer(packer: Packer, rows: Collection[PlainRow]) -> list[tuple[str, bytes]]:
     """Return the status and the data of the response to a read, as the only item of a list."""
     # The order of a set differs between processes, but each replica and each replay must derive the same message.
     data = packer.pack_all(in_stable_order(rows) if len(rows) > 1 else [*rows]) if len(rows) <= MAX_READ_ROWS else None

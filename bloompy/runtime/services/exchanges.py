@@ -14,9 +14,9 @@ from typing import Any, cast
 
 import msgspec
 
-from bloompy.errors import BloomError, CallTimeout, RequestFailed
+from bloompy.errors import AuthenticationError, BloomError, CallTimeout, RequestFailed
 from bloompy.program import machine_of
-from bloompy.runtime.services.protocol import DESCRIBE, RESPONSE
+from bloompy.runtime.services.protocol import DESCRIBE, FORBIDDEN, RESPONSE
 from bloompy.schema import PlainRow
 
 type CallId = tuple[str, int, float]
@@ -48,6 +48,7 @@ class Exchanges:
         self.timeout_s = timeout_s
         self.farewells: dict[str, tuple[str, PlainRow]] = {}
         self._name = name
+        self._clock = machine_of(node.program).clock
         self._monotonic = monotonic
         self._numbers = count(1)
         self._idle: list[CallId] = []  # the last call of each caller that has its answer
@@ -58,7 +59,7 @@ class Exchanges:
 
     def now(self) -> float:
         """Return the time on the client's clock."""
-        return float(machine_of(self.node.program).clock())
+        return float(self._clock())
 
     def new_caller(self) -> str:
         """Return a name that no other caller or watch has."""
@@ -70,7 +71,7 @@ class Exchanges:
             caller, number, since = self._idle.pop()
         except IndexError:
             caller, number, since = self.new_caller(), 0, -inf
-        return caller, number + 1, max(since, self.now(), self._earliest)
+        return caller, number + 1, max(since, self._clock(), self._earliest)
 
     def end(self, call: CallId) -> None:
         """Let later calls use the caller of one that has its answer. Any other call keeps its caller, so that it can be repeated."""
@@ -88,36 +89,38 @@ class Exchanges:
         deadline = self._monotonic() + timeout_s
         left_s = timeout_s
         while True:
+            is_new = channel not in self._confirmed
             try:
-                response = yield channel, row, left_s if channel in self._confirmed else min(left_s, _FIRST_CONTACT_S)
+                response = yield channel, row, min(left_s, _FIRST_CONTACT_S) if is_new else left_s
             except CallTimeout as error:
-                if type(error) is RequestFailed:
+                if isinstance(error, RequestFailed):
                     if not error.is_about_ticket:
-                        yield from self._check_channel(channel)
+                        if is_new:
+                            yield from self.check_channel(channel, _FIRST_CONTACT_S)
                         raise
-                elif channel in self._confirmed or left_s <= _FIRST_CONTACT_S:
-                    raise
+                elif is_new and left_s > _FIRST_CONTACT_S:
+                    if channel not in self._confirmed:  # Another call may have had a response meanwhile.
+                        yield from self.check_channel(channel, min(left_s - _FIRST_CONTACT_S, _FIRST_CONTACT_S))
                 else:
-                    yield from self._check_channel(channel, min(left_s - _FIRST_CONTACT_S, _FIRST_CONTACT_S))
+                    if not error.reason:
+                        self._confirmed.discard(channel)  # The service may run another version by now.
+                    raise
                 if (left_s := deadline - self._monotonic()) <= 0:
                     raise
             else:
+                if response.status == FORBIDDEN:
+                    message = f"the service at {self.address} doesn't allow {response.data.decode()} this use of {response.subject}"
+                    raise AuthenticationError(message, hint="the function that its nodes get as users= decides that")
                 self._confirmed.add(channel)
                 return response
 
-    def describe(self, timeout_s: float) -> Exchange[dict[str, str]]:
-        """Return the columns of each channel on which the service takes requests."""
-        response = yield DESCRIBE, (self.address, self.node.address, self.new_caller(), 1), timeout_s
-        return msgspec.json.decode(response.data, type=dict[str, str])
-
-    def _check_channel(self, channel: str, timeout_s: float = _FIRST_CONTACT_S) -> Exchange[None]:
-        """Raise RequestFailed if the service says that it can't take our requests on a channel."""
-        if channel in self._confirmed:
-            return
+    def check_channel(self, channel: str, timeout_s: float) -> Exchange[bool]:
+        """Return whether the service answers. Raise RequestFailed if it says that it can't take our requests on a channel."""
         try:
-            offered = yield from self.describe(timeout_s)
+            response = yield DESCRIBE, (self.address, self.node.address, self.new_caller(), 1), timeout_s
         except CallTimeout:
-            return
+            return False
+        offered = msgspec.json.decode(response.data, type=dict[str, str])
         ours = machine_of(self.node.program).program.schemas[channel]
         if channel not in offered:
             names = sorted({name.rpartition(".")[0] for name in offered if name != DESCRIBE})
@@ -129,7 +132,7 @@ class Exchanges:
             problem = f"doesn't answer, and declares ({_users_columns(offered[channel])}) where we have ({_users_columns(str(ours))})"
         else:
             self._confirmed.add(channel)
-            return
+            return True
         hint = "pass connect the class that the service runs; after a change, update the service before its clients"
         raise RequestFailed(f"the service at {self.address} {problem}", hint=hint) from None
 

@@ -8,7 +8,7 @@ from bloompy.engine.machine import Machine
 from bloompy.errors import UsageError
 from bloompy.language.compiler.operations import Operation
 from bloompy.language.declarations import Collection, CollectionHost
-from bloompy.runtime.services.protocol import RESPONSE, protocol_of
+from bloompy.runtime.services.protocol import CALL_RECORDS, RESPONSE, protocol_of
 from bloompy.runtime.services.remote_operations import checked_arguments, result_of
 from bloompy.schema import PlainRow
 
@@ -52,8 +52,9 @@ class OperationHandle(Collection[Any, *tuple[Any, ...]]):
         channel = operation.channels[-1].name
         with machine.lock:
             machine.by_hand.settle()
-            # The number is above that of any earlier call, since each has had a tick.
-            header = machine.me, "", _CALLER, machine.step + 1, max(machine.now, 0.0)
+            records = machine.read(CALL_RECORDS) if CALL_RECORDS in machine.program.by_name else {}
+            _, last_number, *_ = records.get(_CALLER, (_CALLER, 0))
+            header = machine.me, "", _CALLER, last_number + 1, machine.now
             if not operation.declared.waits:
                 responses = _responses_to(machine, channel, (*header, *values))
             else:

@@ -9,14 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from bloompy.runtime.services.protocol import PREFIX
+from bloompy.runtime.services.protocol import CALL_RECORDS, PREFIX
 from bloompy.schema import PlainRow
 
-_RECORDS = f"{PREFIX}.call_record"
 _HORIZON = f"{PREFIX}.horizon"
 _OTHERS = ("growth", "waiter", "watcher", "poll", "answered", "told", "change", "last_change", "trimmed")
 
-SERVING_TABLES = frozenset({_RECORDS, _HORIZON, *(f"{PREFIX}.{name}" for name in _OTHERS)})
+SERVING_TABLES = frozenset({CALL_RECORDS, _HORIZON, *(f"{PREFIX}.{name}" for name in _OTHERS)})
 """The names of all tables of `rules/call_records.py` and `rules/watches.py`."""
 
 
@@ -30,7 +29,7 @@ class MergedRecords:
     def add(self, tables: Mapping[str, Sequence[PlainRow]]) -> None:
         """Take the tables of one partition."""
         self._horizons += tables.get(_HORIZON, ())
-        for record in tables.get(_RECORDS, ()):
+        for record in tables.get(CALL_RECORDS, ()):
             caller, number, at, *_ = record
             other = self._records.get(caller, record)
             _, other_number, other_at, *_ = other
@@ -40,5 +39,5 @@ class MergedRecords:
 
     def tables(self) -> dict[str, list[PlainRow]]:
         """Return the rows for each new partition, by table."""
-        tables = {_RECORDS: [*self._records.values()], _HORIZON: sorted(self._horizons)[-1:]}
+        tables = {CALL_RECORDS: [*self._records.values()], _HORIZON: sorted(self._horizons)[-1:]}
         return {name: rows for name, rows in tables.items() if rows}

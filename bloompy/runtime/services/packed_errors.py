@@ -5,7 +5,7 @@ from __future__ import annotations
 import builtins
 import sys
 from collections.abc import Iterator
-from functools import cache, reduce
+from functools import reduce
 from typing import Any
 
 import msgspec
@@ -35,8 +35,7 @@ def rebuilt_error(service: type[Any], data: bytes) -> Refused:
     """Return the exception for a refusal. The service can only choose among the classes of its own modules and of Python."""
     names, text = unpacked_error(data)
     known = (cls for name in names for cls in _classes_named(name, _modules_of(service)))
-    raised_class: Any = next(known, Exception)
-    cls = _refusal_class(raised_class, names[0].rpartition(".")[2])
+    cls = _refusal_class(service, next(known, Exception), names[0].rpartition(".")[2])
     # The constructor of the user's class may need other arguments than its text.
     error = cls.__new__(cls)
     error.args = (text,)
@@ -81,8 +80,9 @@ def _subclasses(cls: type) -> list[type]:
     return [descendant for child in children for descendant in (child, *_subclasses(child))]
 
 
-@cache
-def _refusal_class(raised_class: type[Exception], name: str) -> type[Refused]:
+@cached_per_class
+def _refusal_class(service: type[Any], raised_class: type[Exception], name: str) -> type[Refused]:
+    """Return a class that is both `Refused` and the raised class. The service's class keeps it."""
     bases = (
         (Refused,)
         if issubclass(Refused, raised_class)

@@ -39,6 +39,7 @@ PREFIX = "bloompy"
 """The collections that all operations and watches share have this name as their module."""
 RESPONSE = f"{PREFIX}.response"
 DESCRIBE = f"{PREFIX}.describe"
+CALL_RECORDS = f"{PREFIX}.call_record"
 
 # The status of a response.
 OK = "ok"
@@ -49,6 +50,7 @@ ERASED = "erased"  # The call has run, but its large result is gone.
 FORGOTTEN = "forgotten"  # The service can't tell whether the call has run. The data have the earliest time that it accepts.
 LOST = "lost"  # The service no longer has this watch.
 TOO_LARGE = "too large"  # The rows of a read must come in pages.
+FORBIDDEN = "forbidden"  # The node's function `users` has rejected the request.
 PARTIAL = "partial"  # The selected rows may be on several partitions.
 
 OPENING = -1
@@ -178,6 +180,7 @@ class ServedCollection:
         self.read = _channel(f"{name}.read", (*_READ, *optional))
         self.poll = _channel(f"{name}.poll", (*_POLL, *optional))
         self.channels = [self.read, self.poll]
+        self._plans: dict[tuple[str, ...], tuple[int, int, list[str]]] = {}  # the results of `_plan`
         self.rows = Packer(name, self.schema.columns, declared.span)
         # The key decides the paths, so it must be part of the checksum.
         keyed = [evolve(column, key=original.key) for column, original in zip(optional, self.columns, strict=True)]
@@ -185,14 +188,18 @@ class ServedCollection:
 
     def selection(self, values: Mapping[str, Any]) -> PlainRow:
         """Return the selection of the rows that have these values. Raise UsageError if a name is not that of a column."""
-        values = {self.schema.declared_name(name): value for name, value in values.items()}
-        given = sum(1 << bit for bit, column in enumerate(self.columns) if column.name in values)
-        if given.bit_count() < len(values):
-            names = [column.name for column in self.columns]
-            unknown = next(name for name in values if name not in names)
-            raise UsageError(f"{self.name} has no column {unknown!r} by which to select", hint=f"use {', '.join(names)}")
-        path = next(number for number, needed in enumerate(self.paths) if all(name in values for name in needed))
-        return path, given, *[values.get(column.name) for column in self.columns]
+        names = tuple(values)
+        path, given, spellings = self._plans.get(names) or self._plans.setdefault(names, self._plan(names))
+        return path, given, *map(values.get, spellings)
+
+    def _plan(self, written_names: tuple[str, ...]) -> tuple[int, int, list[str]]:
+        """Return the path and the bits for a selection by these columns, and the name of each column as the caller writes it."""
+        names = [column.name for column in self.columns]
+        spellings = {self.schema.declared_name(name): name for name in written_names}
+        if unknown := [name for name in spellings if name not in names]:
+            raise UsageError(f"{self.name} has no column {unknown[0]!r} by which to select", hint=f"use {', '.join(names)}")
+        path = next(number for number, needed in enumerate(self.paths) if all(name in spellings for name in needed))
+        return path, sum(1 << names.index(name) for name in spellings), [spellings.get(name, name) for name in names]
 
     def selected_in(self, request: PlainRow) -> dict[str, Any]:
         """Return the values by which a row of one of the `channels` selects, by column."""

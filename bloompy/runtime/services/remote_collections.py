@@ -224,13 +224,11 @@ class Watch:
     def _is_just_quiet(self, error: CallTimeout) -> Exchange[bool]:
         """Return whether a poll has timed out only because nothing has changed."""
         exchanges = self._source.exchanges
-        if isinstance(error, RequestFailed):
-            return False
         try:
-            yield from exchanges.describe(exchanges.timeout_s)
-        except CallTimeout:
-            return False
-        return True
+            is_answering = yield from exchanges.check_channel(self._source.served.poll.name, exchanges.timeout_s)
+        except RequestFailed as mismatch:
+            raise WatchLost(mismatch.message, hint=mismatch.hint) from None
+        return is_answering and not isinstance(error, RequestFailed)
 
     def _take(self, news: News) -> None:
         rows_in = self._source.rows_in

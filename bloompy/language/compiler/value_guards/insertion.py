@@ -11,6 +11,7 @@ A guard is a `Const` that holds its function. If a value is only a column or a n
 from __future__ import annotations
 
 import ast
+import os
 from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache, partial
 from operator import is_
@@ -63,11 +64,15 @@ _UNGUARDED_FUNCTIONS = {function.__name__: function for function in (dict_of, is
 
 _ORDERED_TYPES = SCALAR_TYPES | {tuple, list}
 _TUPLE_METHODS = ("_0.index", "_0.count")
+_SERVICES_FOLDER = os.path.join("bloompy", "runtime", "services", "")
 
 
 def needs_guards(span: Span) -> bool:
-    """Return whether the code at this place gets guards. The rules of our three servers sort their sets themselves, and pay nothing."""
-    return is_core_file(span.file) or not is_our_file(span.file)
+    """Return whether the code at this place gets guards.
+
+    The rules of our three servers sort their sets themselves, and pay nothing. So do those that serve the clients of a class.
+    """
+    return (is_core_file(span.file) and _SERVICES_FOLDER not in span.file) or not is_our_file(span.file)
 
 
 def with_guards(expression: Expression, is_function: bool = False) -> Expression:

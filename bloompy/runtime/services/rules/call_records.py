@@ -75,6 +75,7 @@ class CallRecords(Bloom):
     admitted = interface.output("caller, no -> at")
     # The operation has answered a call in this tick.
     outcome = interface.input("caller, no -> operation, status, data")
+    # The answer to a client's request.
     response = channel(RESPONSE_SCHEMA)
 
     # The last call of a caller, and its answer.

@@ -52,6 +52,7 @@ class Watches(Bloom):
     understood = interface.input("selection")
     # This packed row belongs to the selection now.
     shown = interface.input("selection, row")
+    # The answer to a client's request.
     response = channel(RESPONSE_SCHEMA)
 
     # The client of this watch has recently asked.
@@ -90,8 +91,9 @@ class Watches(Bloom):
     answer = scratch("watch -> parts")
     # Every watcher of the selection has the changes up to this number.
     slowest = scratch("selection -> after")
-    # The size of a selection's changes, and that of all changes.
+    # The size of a selection's changes.
     backlog = scratch("selection -> size_bytes")
+    # The size of all changes.
     backlog_size = scratch("-> size_bytes")
     # The changes are too large, and this selection has most of them.
     overflowing = scratch("-> selection")
