@@ -100,7 +100,7 @@ def list_keys(client: Client, prefix: str, as_json: bool) -> None:
     Each key is printed on one line, with control characters escaped. Keys that are not strings are printed in Python syntax.
     """
     if as_json:
-        from bloompy_paxos.backups.json_export import as_json as exactly
+        from bloompy.runtime.transports.untyped_json import as_json as exactly
 
         write_json([exactly(key) for key in client.keys(prefix)])
         return

@@ -16,6 +16,7 @@ import click
 from bloompy.commands.command_base import CommandGroup
 
 _COMMANDS = {
+    "call": ("bloompy.commands.call_command:call", "Call an operation of a running service, or read or watch its tables."),
     "cert": ("bloompy.commands.cert_command:cert", "Create TLS certificates for an authority, servers and users."),
     "check": ("bloompy.commands.check_command:check", "Find likely mistakes, and places where the order of messages matters."),
     "completion": ("bloompy.commands.completion_command:completion", "Print a script that completes bloompy's commands in your shell."),

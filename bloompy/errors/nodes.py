@@ -1,6 +1,6 @@
 """Errors in a node's store, transport and calls (BLM4xx)."""
 
-from typing import Any
+from typing import Any, Protocol
 
 from bloompy.errors.base import BloomError
 from bloompy.errors.evaluation import UsageError
@@ -95,6 +95,14 @@ class IncompatibleVersion(BloomError):
     code = "BLM408"
 
 
+class _Retry(Protocol):
+    """`CallTimeout.retry`, as type checkers see it. An `except` clause doesn't tell them the operation, so the result has no type."""
+
+    def __call__(self) -> Any: ...
+    async def aio(self) -> Any:
+        """Repeat the call from a coroutine."""
+
+
 class CallTimeout(BloomError, TimeoutError):
     """A `call` didn't receive a reply before its timeout.
 
@@ -119,7 +127,10 @@ class CallTimeout(BloomError, TimeoutError):
     reason = ""
     """The part of the message that says why no reply has come, if that is known."""
 
-    retry: Any
+    status = ""
+    """If a service has answered the call of an operation without a result, the status of that answer."""
+
+    retry: _Retry
     """If you have called an operation, `error.retry()` and `await error.retry.aio()` repeat that call, and it takes effect only once."""
 
 

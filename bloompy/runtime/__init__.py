@@ -25,7 +25,7 @@ Nodes and servers are built from these parts, each of which uses only the earlie
 - `recording/`: keeps a node's last minutes in files.
 - `transports/`: the network. `stores/`: the disk. `explainer/`: the process that answers questions about a node's past.
 
-`web/`, the HTTP server, and `certificates/` build on all of the above.
+`web/`, the HTTP server, and `certificates/` build on all of the above. `gateway/` lets other languages call a service with JSON.
 
 Nothing here depends on a particular protocol, such as Paxos. The driver uses transports and stores only through
 `bloompy.runtime.interfaces`. Only `node.py`, `node_store.py` and the clients choose a concrete transport or store.

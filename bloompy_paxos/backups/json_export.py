@@ -1,24 +1,21 @@
 """Exports and imports keys and values as JSON Lines, a format that people and other programs can read.
 
-Each line is {"key": …, "value": …}. A tuple becomes an array. A value that JSON cannot represent becomes an object with one field,
-such as {"base64": …} for bytes. See `as_json` for all such cases.
+Each line is {"key": …, "value": …}, and `as_json` decides how these two are written.
 """
 
 from __future__ import annotations
 
 import asyncio
-import base64
 import json
-import math
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from msgspec import MsgspecError
-from msgspec.msgpack import decode
 
 from bloompy.commands.text_file_decoding import decoded
 from bloompy.errors import WireError
-from bloompy.runtime.transports.value_codec import encoded, unpack
+from bloompy.runtime.transports.untyped_json import as_json, from_json
+from bloompy.runtime.transports.value_codec import encoded
 from bloompy_paxos.backups.errors import BadExport
 from bloompy_paxos.client import AsyncClient
 from bloompy_paxos.common.entry_sizes import request_fault, weight_of
@@ -26,39 +23,6 @@ from bloompy_paxos.common.entry_sizes import request_fault, weight_of
 _BATCH_KEYS = 500
 _BATCH_BYTES = 1_000_000
 _EXAMPLE = 'each line must be like {"key": "x", "value": 1}; the command has stored nothing'
-
-
-def as_json(value: Any) -> Any:
-    """Convert a key or value to a form that JSON can represent without loss."""
-    if isinstance(value, float) and not math.isfinite(value):
-        return {"float": repr(value)}
-    if value is None or isinstance(value, str | int | float):
-        return value
-    if isinstance(value, tuple):
-        return [as_json(item) for item in value]
-    if isinstance(value, bytes):
-        return {"base64": base64.b64encode(value).decode()}
-    if isinstance(value, frozenset):
-        return {"set": [as_json(item) for item in sorted(value, key=encoded)]}
-    return {"msgpack": base64.b64encode(encoded(value)).decode()}  # a Map or a Bag
-
-
-def from_json(json_value: Any) -> Any:
-    """Convert a result of `as_json` back to the key or value. Raise ValueError for an object that `as_json` does not produce."""
-    match json_value:
-        case list():
-            return tuple(from_json(item) for item in json_value)
-        case {"float": "inf" | "-inf" as text} if len(json_value) == 1:
-            return float(text)
-        case {"base64": str(text)} if len(json_value) == 1:
-            return base64.b64decode(text, validate=True)
-        case {"set": list(items)} if len(json_value) == 1:
-            return frozenset(from_json(item) for item in items)
-        case {"msgpack": str(text)} if len(json_value) == 1:
-            return unpack(decode(base64.b64decode(text, validate=True)))
-        case dict():
-            raise ValueError(f"the store has no type for the object {json.dumps(json_value):.80}; write it as a string or an array")
-    return json_value
 
 
 def line_of(key: Any, value: Any) -> bytes:

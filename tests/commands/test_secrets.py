@@ -42,6 +42,7 @@ class Stop(BloomError):
 SERVING = {"paxos serve": ["store", "--listen", AT, "--members", AT], "fs namenode": ["--store", "names.db"], "fs datanode": ["--data-dir", "chunks"]}
 ARGUMENTS = {
     **SERVING,
+    "call": ["tests.services.web_services:Desk", AT, "count"],
     "explain": ["--connect", AT, "--table", "x"],
     "fs backup": ["copy"],
     "fs chmod": ["644", "/x"],

@@ -76,7 +76,7 @@ def serving_options(command: Callable[..., Any]) -> Callable[..., Any]:
         # BLOOMPY_NAME, which `fs find` already uses.
         click.option("--server-name", "--name", "name", default="", callback=_check_name, help=_NAME_HELP),
         click.option("--max-connections", type=click.IntRange(1), metavar="N", help=_CONNECTIONS_HELP),
-        click.option("--web", metavar="HOST:PORT", help="Serve /metrics, /health, the cluster's page and (for files) WebHDFS here."),
+        click.option("--web", metavar="HOST:PORT", help="Serve /metrics, /health, the cluster's page, web calls and WebHDFS here."),
         click.option("--web-secret-file", type=path, help="A file with the password for --web.  [default: the secret, on loopback only]"),
         click.option("--log-format", type=click.Choice(FORMS), default="text", show_default=True, help="Log as plain text or as JSON."),
         click.option("--log-level", type=click.Choice(LEVELS), default="warning", show_default=True, help="Log this level and above."),

@@ -101,6 +101,7 @@ class RemoteOperation:
         try:
             return result_of(self._service, self._operation, response.status, response.data)
         except CallTimeout as error:
+            error.status = response.status
             # A withdrawn call has ended for good, so only a new one can succeed.
             error.retry = Retry(self, values, None if isinstance(error, Withdrawn) else call)
             raise
