@@ -9,6 +9,7 @@ from bloompy.schema.schema import Row
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from bloompy.schema.changes import Changes
     from bloompy.schema.operand_types import Operand, Selection
 
 
@@ -57,6 +58,14 @@ class KeylessRow(Row):
 
         def ask(self, /, **columns: Any) -> frozenset[Self]:
             """Stand for `Collection.ask`."""
+            ...
+
+        async def aio(self, /, **columns: Any) -> Selection[Self]:
+            """Stand for `Collection.aio`."""
+            ...
+
+        def watch(self, /, **columns: Any) -> Changes[Self]:
+            """Stand for `Collection.watch`."""
             ...
 
         def arrow(self) -> Any:

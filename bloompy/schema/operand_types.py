@@ -6,7 +6,7 @@ the operand can say which rows are allowed.
 
 from __future__ import annotations
 
-from typing import Any, Protocol, SupportsAbs
+from typing import Any, Protocol, SupportsAbs, overload
 
 
 class NewRow[R](Protocol):
@@ -46,3 +46,19 @@ class Selection[R](list[R]):
 
 type Operand[R] = NewRow[R] | DeletedRow[Any] | ManyRows | SupportsAbs[Any]
 """What may follow `<` for a collection with rows of the class `R`. The last case is a number, which is a key or a row of one column."""
+
+
+class _HasPlus[T](Protocol):
+    def __pos__(self) -> T: ...
+
+
+@overload
+def added[T](rows: _HasPlus[T]) -> T: ...
+@overload
+def added(rows: object) -> Any: ...
+def added(rows: object) -> Any:
+    """The mypy plugin calls this in place of `+`, `+-` and `~`. A value without such an operator, such as a string, goes unchecked."""
+
+
+def deleted(rows: object) -> Any:
+    """The mypy plugin calls this in place of `-`. Anything can be a key."""

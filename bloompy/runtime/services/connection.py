@@ -9,7 +9,7 @@ import secrets
 import time
 import types
 from itertools import count
-from typing import Any, NoReturn, cast
+from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from attrs import evolve
 
@@ -126,11 +126,14 @@ class Connection[P: Bloom]:
         if self._real_node is not None:
             await self._real_node.__aexit__(*error)
 
-    def __getattr__(self, name: str) -> NoReturn:
-        """Explain that the client is what `with` returns."""
-        if not name.startswith("_") and name in self._service._declared:
-            raise AttributeError(f"write `with connect(…) as client:` or `client = connect(…).start()`, and then client.{name}")
-        raise AttributeError(f"'Connection' object has no attribute {name!r}", name=name, obj=self)
+    # Type checkers must not see this method, or they would accept any attribute.
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> NoReturn:
+            """Explain that the client is what `with` returns."""
+            if not name.startswith("_") and name in self._service._declared:
+                raise AttributeError(f"write `with connect(…) as client:` or `client = connect(…).start()`, and then client.{name}")
+            raise AttributeError(f"'Connection' object has no attribute {name!r}", name=name, obj=self)
 
     def _client(self) -> P:
         service = self._service

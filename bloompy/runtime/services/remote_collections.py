@@ -9,12 +9,12 @@ from typing import Any, NoReturn, Self
 from bloompy.errors import CallTimeout, RequestFailed, UsageError, WatchLost, WireError
 from bloompy.language.collection_options.default_rows import NONE
 from bloompy.language.declarations import Collection
-from bloompy.language.declarations.changes import Change
 from bloompy.language.declarations.row_comparison import selected_rows
 from bloompy.runtime.services.exchanges import Exchange, Exchanges
 from bloompy.runtime.services.news import UNSENDABLE_ROW, News, news_in
 from bloompy.runtime.services.protocol import FULL, OK, OPENING, PARTIAL, TOO_LARGE, ServedCollection
 from bloompy.schema import Key, PlainRow, Row
+from bloompy.schema.changes import Change
 from bloompy.values.deterministic_sorting import sorted_if_possible
 
 

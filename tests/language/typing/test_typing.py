@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import runpy
 import subprocess
 import sys
 from pathlib import Path
@@ -11,6 +12,9 @@ from pathlib import Path
 import pytest
 
 SAMPLES = Path(__file__).parent / "samples"
+SERVICES = SAMPLES.with_name("services")
+ALL = {path.name: path for folder in (SAMPLES, SERVICES) for path in sorted(folder.glob("*.py"))}
+WITH_PLUGIN = [*(path.name for path in sorted(SERVICES.glob("*.py"))), "right.py", "wrong_heads.py", "wrong_under_header.py"]
 ROOT = Path(__file__).parents[3]
 
 
@@ -20,9 +24,17 @@ def run(*command: str) -> subprocess.CompletedProcess[str]:
 
 @pytest.fixture(scope="module")
 def mypy_lines(tmp_path_factory: pytest.TempPathFactory) -> dict[str, set[int]]:
+    return flagged_by_mypy("mypy.ini", tmp_path_factory.mktemp("cache"), SAMPLES)
+
+
+@pytest.fixture(scope="module")
+def plugin_lines(tmp_path_factory: pytest.TempPathFactory) -> dict[str, set[int]]:
+    return flagged_by_mypy("mypy_with_plugin.ini", tmp_path_factory.mktemp("cache"), *(ALL[name] for name in WITH_PLUGIN))
+
+
+def flagged_by_mypy(configuration: str, cache: Path, *paths: Path) -> dict[str, set[int]]:
     """Lines that mypy flags, by sample."""
-    made = tmp_path_factory.mktemp("cache")
-    done = run("mypy", "--config-file", str(SAMPLES.with_name("mypy.ini")), "--cache-dir", str(made), str(SAMPLES))
+    done = run("mypy", "--config-file", str(SAMPLES.with_name(configuration)), "--cache-dir", str(cache), *map(str, paths))
     assert done.returncode in (0, 1), done.stdout + done.stderr
     found: dict[str, set[int]] = {}
     for name, line in re.findall(r"(\w+\.py):(\d+): error:", done.stdout):
@@ -34,7 +46,7 @@ def mypy_lines(tmp_path_factory: pytest.TempPathFactory) -> dict[str, set[int]]:
 def pyright_lines() -> dict[str, set[int]]:
     """Lines that pyright flags, by sample."""
     try:
-        report = json.loads(run("pyright", "--outputjson", "--pythonpath", sys.executable, str(SAMPLES)).stdout)
+        report = json.loads(run("pyright", "--outputjson", "--pythonpath", sys.executable, str(SAMPLES), str(SERVICES)).stdout)
     except (json.JSONDecodeError, subprocess.TimeoutExpired):
         pytest.skip("pyright cannot be started here: it fetches itself, and Node.js where there is none, at its first run")
     found: dict[str, set[int]] = {}
@@ -44,7 +56,7 @@ def pyright_lines() -> dict[str, set[int]]:
 
 
 def marked(sample: str, checker: str) -> set[int]:
-    lines = (SAMPLES / sample).read_text().splitlines()
+    lines = ALL[sample].read_text().splitlines()
     return {number for number, line in enumerate(lines, 1) if f"# error in {checker}:" in line or "# error:" in line}
 
 
@@ -55,7 +67,20 @@ def test_mypy_flags_just_the_marked_lines(sample: str, mypy_lines: dict[str, set
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("sample", [path.name for path in sorted(SAMPLES.glob("*.py"))])
+@pytest.mark.parametrize("sample", WITH_PLUGIN)
+def test_mypy_with_the_plugin_flags_just_the_marked_lines(sample: str, plugin_lines: dict[str, set[int]]) -> None:
+    assert plugin_lines.get(sample, set()) == marked(sample, "mypy")
+
+
+@pytest.mark.slow
+def test_bloompy_accepts_the_services_that_the_checkers_accept() -> None:
+    outlet = runpy.run_path(str(SERVICES / "offices.py"))["Outlet"]()
+    outlet.stock("tea", 1)
+    assert (outlet.audit(), outlet.sell("tea", 0), outlet.audit()) == (1, ("tea", 1), 0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("sample", ALL)
 def test_pyright_flags_just_the_marked_lines(sample: str, pyright_lines: dict[str, set[int]]) -> None:
     assert pyright_lines.get(sample, set()) == marked(sample, "pyright")
 
