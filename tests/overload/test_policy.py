@@ -181,6 +181,44 @@ def test_heartbeats_pass_a_burst_of_inserts_but_requests_see_all_of_it(waiting_m
         assert passed == [200]
 
 
+def member_of(group, leads):
+    return next(member for member in group.members if (member.address == group.leader.address) == leads)
+
+
+@pytest.mark.parametrize(("leads", "waiting_messages"), [(True, 0), (True, 40), (False, 0)])
+def test_heartbeats_pass_a_burst_of_inserts_at_a_member_of_a_group(leads, waiting_messages):
+    running, server = start(replicated(WatchfulServer))
+    with running as sim:
+        member = member_of(server, leads)
+        peer = sim.add(Watchful, "peer")
+        peer.detector.watch.insert(("server",))
+        member.detector.watch.insert(("peer",))
+        sim.run(for_s=0.5)
+        for no in range(150):
+            member.local_note.insert(("local", no))
+            member.weight.upsert((0,))
+        peer.send("note", *(("server", "peer", no) for no in range(waiting_messages)))
+        sim.run(for_s=0.1)
+        passed = []
+        sim.hosts[member.address].front.after_input(lambda: passed.append(len(numbers_of(member, "local"))))
+        sim.run(for_s=4)
+        assert (set(server.suspected), set(peer.suspected)) == (set(), set())
+        history = [(row.sender, row.no) for row in sorted(server.history) if row.sender != "echo"]
+        assert history == [("local", no) for no in range(150)] + [("peer", no) for no in range(waiting_messages)]
+        assert passed == [150]
+
+
+def test_the_inserts_of_a_follower_get_their_share_of_an_overloaded_leader():
+    running, server = start(replicated(Server))
+    with running as sim:
+        sim.add(Messages, "a").send("note", *(("server", "a", no) for no in range(700)))
+        sim.run(for_s=0.5)
+        for no in range(100):
+            member_of(server, leads=False).local_note.insert(("local", no))
+        sim.run_until(lambda: len(server.history(sender="local")) == 100, limit_s=20)
+        assert len(numbers_of(server, "a")) < 500
+
+
 def test_a_message_passes_a_burst_only_until_the_caller_changes_what_it_affects():
     running, server = start(WatchfulServer)
     with running as sim:

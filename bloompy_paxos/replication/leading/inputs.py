@@ -5,6 +5,7 @@ So each input takes effect once, and in order.
 
 If the waiting messages would keep the leader busy for long, an input gets a share of each sender's (`overload_policy.py` in
 `bloompy.runtime.calls`). Calls that have waited too long go back to their clients, which send them again only if the callers still wait.
+A burst of inserts is cut in the same way (`held_inserts.py`).
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
+from itertools import islice
 from math import inf
 from typing import NamedTuple
 
@@ -19,10 +21,13 @@ import msgspec
 from attrs import Factory, define, evolve
 
 from bloompy.engine.input_checks import StagedRow
+from bloompy.engine.machine import Machine
+from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.errors import TransportError, WireError
 from bloompy.runtime.calls.overload_policy import BACKLOG_S, FEW_REQUESTS, FEW_WAITING
 from bloompy.runtime.groups.routing_channels import Ticket
 from bloompy.schema import PlainRow
+from bloompy_paxos.replication.leading.held_inserts import HeldInserts
 from bloompy_paxos.replication.leading.input_costs import InputCosts
 from bloompy_paxos.replication.leading.queued_calls import FULL_S, INPUT_CALLS, QueuedCalls
 from bloompy_paxos.replication.state.entries import Session, encode
@@ -55,6 +60,11 @@ class Part(NamedTuple):
     client: str = ""
     ticket: Ticket | None = None
 
+    @property
+    def collection(self) -> str:
+        """The collection of the rows."""
+        return self.rows.collection
+
 
 class Arrival(NamedTuple):
     """A part with messages that nobody has encoded yet. Most messages arrive at the leader, which never needs to."""
@@ -63,6 +73,11 @@ class Arrival(NamedTuple):
     rows: list[PlainRow]
     client: str = ""
     ticket: Ticket | None = None
+
+    @property
+    def collection(self) -> str:
+        """The collection of the rows."""
+        return self.channel
 
     def only(self, positions: Sequence[int]) -> Arrival:
         """Return the messages at these positions."""
@@ -119,9 +134,10 @@ class Item:
         inserted_rows: how many rows a caller has inserted or deleted here, and takes for done.
         on_taken: functions to call when the group has committed these parts, before any of their results.
         calls: how many of the rows are the requests of calls.
-        messages: how many of the rows have come from other nodes, by channel.
-        sender: the address of such a node, or "" for the callers in this process.
+        inputs: how many messages and inserts these are, by collection. A change of a table doesn't count, since it needs no tick.
+        sender: the address of the node that has sent the messages, or "" for the callers in this process.
         arrived_at: when the oldest of the parts has arrived, by the member's clock.
+        is_cleared: whether `HeldInserts` has found that the item needn't wait for any insert.
     """
 
     parts: list[Part | Arrival] = Factory(list)
@@ -129,9 +145,10 @@ class Item:
     inserted_rows: int = 0
     on_taken: list[Callable[[], None]] = Factory(list)
     calls: int = 0
-    messages: dict[str, int] = Factory(dict)
+    inputs: dict[str, int] = Factory(dict)
     sender: str = ""
     arrived_at: float = inf
+    is_cleared: bool = False
 
     def split(self, count: int, codecs: RowCodecs) -> tuple[Item, Item]:
         """Return an item with the first of these messages, and one with the others."""
@@ -142,7 +159,7 @@ class Item:
 
         def item_with(kept: range, size_bytes: int) -> Item:
             calls = len(kept) if self.calls else 0
-            return evolve(self, parts=[arrival.only(kept)], size_bytes=size_bytes, calls=calls, messages={arrival.channel: len(kept)})
+            return evolve(self, parts=[arrival.only(kept)], size_bytes=size_bytes, calls=calls, inputs={arrival.channel: len(kept)})
 
         return item_with(positions[:count], first_bytes), item_with(positions[count:], self.size_bytes - first_bytes)
 
@@ -153,8 +170,8 @@ class InputQueue:
     Args:
         codecs: encodes rows.
         frame_bytes: the size limit of a frame between the members.
-        clock: returns the member's time.
-        costs: says how long the ticks for messages take.
+        machine: that of the user's program.
+        costs: says how long the ticks for some input take.
 
     Attributes:
         size_bytes: the size of all waiting items.
@@ -164,12 +181,12 @@ class InputQueue:
         on_busy: gets a client, the numbers of its calls that were waiting then, and those of them that the queue has dropped.
     """
 
-    def __init__(self, codecs: RowCodecs, frame_bytes: int, clock: Callable[[], float], costs: InputCosts) -> None:
-        self.calls = QueuedCalls(clock)
+    def __init__(self, codecs: RowCodecs, frame_bytes: int, machine: Machine, costs: InputCosts) -> None:
+        self.calls = QueuedCalls(machine.clock)
         self.is_overloaded = False
         self._had_backlog = False
         self.on_busy: Callable[[str, list[int], list[int]], None] = lambda client, waiting, dropped: None
-        self._clock = clock
+        self._clock = machine.clock
         self._costs = costs
         self.size_bytes = 0
         self.latest = Item()
@@ -177,16 +194,17 @@ class InputQueue:
         self._input_bytes = min(INPUT_BYTES, frame_bytes // 4)
         self._max_part_bytes = min(MAX_PART_BYTES, frame_bytes * 9 // 10)
         self._items: deque[Item] = deque()
+        self._held = HeldInserts(machine.rules if isinstance(machine, OneInputMachine) else None, costs)
         self._parked: list[Item] = []
         self._repeats: set[tuple[int, int]] = set()  # (caller, number) for each repeated call that has come since the last `take`
 
     def __bool__(self) -> bool:
-        return bool(self._items)
+        return bool(self._items or self._held.items)
 
     @property
     def inserted_rows(self) -> int:
         """How many inserted and deleted rows wait."""
-        return sum(item.inserted_rows for item in (*self._items, *self._parked))
+        return sum(item.inserted_rows for item in (*self._items, *self._held.items, *self._parked))
 
     def _check_room(self) -> None:
         """Raise TransportError if the queue is full."""
@@ -209,7 +227,8 @@ class InputQueue:
             parts.append(Part(DELETE_KEY, self._codecs.encode_keys(collection, keys)))
         if (size_bytes := sum(len(part.rows.data) for part in parts)) > self._max_part_bytes:
             raise self._too_large(f"these rows of {collection} take", size_bytes, "insert them in several calls")
-        self._add(Item([*parts], size_bytes, 0 if operation == QUESTION else len(staged)), must_park)
+        inserted_rows = 0 if operation == QUESTION else len(staged)
+        self._add(Item([*parts], size_bytes, inserted_rows, inputs=self._costs.inputs_in(collection, len(staged))), must_park)
 
     def add_barrier(self, on_taken: Callable[[], None]) -> None:
         """Call a function when this replica has everything that the group has acknowledged by now, and all its own earlier input."""
@@ -252,7 +271,7 @@ class InputQueue:
             self._add_part(part, size_bytes, sender, {arrival.channel: count})
 
     def _add_part(self, part: Part | Arrival, size_bytes: int, sender: str, messages: dict[str, int]) -> None:
-        item = Item([part], size_bytes, messages=messages, sender=sender)
+        item = Item([part], size_bytes, inputs=messages, sender=sender)
         if part.ticket is not None:
             self.calls.add(part.client, part.ticket)
             item.calls = len(part.ticket.numbers)
@@ -283,14 +302,14 @@ class InputQueue:
     @property
     def waiting_since(self) -> float:
         """When the oldest waiting item has arrived, or infinity if there is none."""
-        return min((item.arrived_at for item in self._items), default=inf)
+        return min((item.arrived_at for item in (*self._items, *islice(self._held.items, 1))), default=inf)
 
     def take(self) -> Item:
         """Remove the next items, as many as fit into one input, and return them as one."""
-        has_backlog = self._has_backlog()
+        has_backlog = True if self._held.items else self._has_backlog()
         self.is_overloaded = has_backlog or self._had_backlog
         self._had_backlog = has_backlog
-        items = self._choose_in_turn() if has_backlog else self._items
+        items = self._choose_under_overload() if has_backlog else self._items
         taken = Item()
         while items and (not taken.parts or taken.size_bytes + items[0].size_bytes <= self._input_bytes):
             if taken.calls + items[0].calls > INPUT_CALLS:
@@ -303,8 +322,8 @@ class InputQueue:
             taken.on_taken += item.on_taken
             if item.arrived_at < taken.arrived_at:
                 taken.arrived_at = item.arrived_at
-            for channel, count in item.messages.items():
-                taken.messages[channel] = taken.messages.get(channel, 0) + count
+            for channel, count in item.inputs.items():
+                taken.inputs[channel] = taken.inputs.get(channel, 0) + count
             if item.calls:
                 taken.on_taken.append(partial(self.calls.remove, *_client_and_ticket(item)))
         if has_backlog:
@@ -316,19 +335,29 @@ class InputQueue:
     # -- overload
 
     def _work_s(self, item: Item) -> float:
-        return self._costs.work_s(item.messages)
+        return self._costs.work_s(item.inputs)
 
     def _has_backlog(self) -> bool:
         rows = 0
         for item in self._items:
-            for count in item.messages.values():
+            for count in item.inputs.values():
                 rows += count
             if rows > FEW_WAITING:
                 return sum(map(self._work_s, self._items)) > BACKLOG_S
         return False
 
+    def _choose_under_overload(self) -> deque[Item]:
+        """Remove and return the next inserts, and then the next messages. Only the latter may be too many for one input."""
+        self._items = self._held.hold(self._items)
+        inserts, cleared = self._held.release(self._input_bytes)
+        self._items += cleared
+        if self._has_backlog():
+            return inserts + self._choose_in_turn()
+        messages, self._items = self._items, deque()
+        return inserts + messages
+
     def _choose_in_turn(self) -> deque[Item]:
-        """Remove and return about `BACKLOG_S` of work, of which each sender gets an equal share. Each sender's items keep their order."""
+        """Remove and return about `BACKLOG_S` of messages, with an equal share for each sender. Each sender's items keep their order."""
         items = self._without_old_calls()
         # A barrier has no parts, and waits for all earlier items.
         barriers = next((position for position, item in enumerate(items) if item.parts), len(items))
@@ -347,7 +376,7 @@ class InputQueue:
             left_s -= share_s
             for position in positions[sender]:
                 item = remaining[position]
-                rows = sum(item.messages.values())
+                rows = sum(item.inputs.values())
                 if (work_s := self._work_s(item)) > share_s and (count := int(rows * share_s / work_s) + 1) < rows:
                     item, remaining[position] = item.split(count, self._codecs)
                 else:
