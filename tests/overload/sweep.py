@@ -6,8 +6,6 @@ Arguments select cells, as in `python -m tests.overload.sweep replicated burst`.
 
 The simulator models two of the loads only in part. It has no socket buffers, so a client that stops reading is one whose replies never
 arrive, and the clients of the store and the NameNode can't be singled out for that. A full disk reports its shortage, but takes all writes.
-
-A node with batches is not tried with failing requests. It bisects each batch, so even `FEW_WAITING` of them take most of our timeout.
 """
 
 from __future__ import annotations
@@ -54,7 +52,7 @@ LOADS = {
     "deaf-client": Load(1.5, has_deaf_client=True),
     "full-disk": Load(1.5, fills_disk=True),
 }
-_LEFT_OUT = {("store", "deaf-client"), ("namenode", "deaf-client"), ("batches", "failing")}
+_LEFT_OUT = {("store", "deaf-client"), ("namenode", "deaf-client")}
 CELLS = [(name, load) for name in SERVICES for load in LOADS if (name, load) not in _LEFT_OUT]
 
 

@@ -274,6 +274,46 @@ def test_batches_stay_large_where_small_ones_would_do_harm(batches, most_ticks):
         assert len(server.batch) <= most_ticks
 
 
+# fmt: off
+class FailingBatches(Watchful):
+    __batch__ = "all"
+    weight = table("n")
+    run = table("sender, no, step")
+
+    @bootstrap
+    def filling(self):
+        self.weight <= ((n,) for n in range(20))
+
+    @rule
+    def dividing(self):
+        self.run <= ((n.sender, n.no, self.step) for n in self.note if sum(1 for w in self.weight if w.n != n.no))
+        self.run <= (("never", 1 // (r.no % 3), 0) for r in self.run if r.no % 3 == 0)
+# fmt: on
+
+
+@pytest.mark.parametrize("each", [5, 40, 150])
+def test_the_search_in_a_failed_batch_lets_heartbeats_pass_and_loses_nothing(each):
+    running, server = start(FailingBatches)
+    with running as sim:
+        peer = sim.add(Watchful, "peer")
+        peer.detector.watch.insert(("server",))
+        server.detector.watch.insert(("peer",))
+        senders = [sim.add(Messages, name) for name in "ab"]
+        sim.run(for_s=0.5)
+        for sender in senders:
+            sender.send("note", *(("server", sender.address, no) for no in range(each)))
+        sim.run(for_s=0.1)
+        passed = []
+        sim.hosts["server"].driver.after_input(lambda: passed.append(len(server.run)))
+        sim.run_until(lambda: passed, limit_s=30)
+        sim.run(for_s=1)
+        assert (set(server.suspected), set(peer.suspected)) == (set(), set())
+        assert passed == [len(server.run)]
+        for name in "ab":
+            assert [no for _, no in sorted((row.step, row.no) for row in server.run(sender=name))] == [no for no in range(each) if no % 3]
+            assert sorted(letter.row[2] for letter in server.dead_letter if letter.row[1] == name) == list(range(0, each, 3))
+
+
 def test_a_node_that_stops_runs_its_backlog():
     running, server = start(Server)
     with running as sim:

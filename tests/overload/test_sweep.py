@@ -27,7 +27,7 @@ def check_cell(name, load, seed=0):
 @pytest.mark.parametrize(
     ("name", "load"),
     [
-        *[("node", "burst"), ("node", "125%"), ("batches", "burst"), ("batches", "300%")],
+        *[("node", "burst"), ("node", "125%"), ("batches", "burst"), ("batches", "300%"), ("batches", "failing")],
         *[("replicated", "burst"), ("replicated", "300%"), ("partitioned", "failing"), ("store", "burst")],
         ("operations", "300%"),
     ],

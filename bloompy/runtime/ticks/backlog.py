@@ -25,7 +25,7 @@ from bloompy.runtime.calls.overload_policy import BACKLOG_S, FEW_REQUESTS, FEW_W
 from bloompy.runtime.calls.row_digests import digests_of
 from bloompy.runtime.groups.call_channels import UNSENT
 from bloompy.runtime.ticks.input_barriers import MAX_WAITING_BARRIERS, InputBarriers
-from bloompy.runtime.ticks.mailbox import Mailbox
+from bloompy.runtime.ticks.mailbox import Chunk, Mailbox
 from bloompy.runtime.transports.addresses import address_of_peer
 from bloompy.schema import PlainRow
 
@@ -45,9 +45,11 @@ class _Lane:
     """The messages of one sender.
 
     Attributes:
+        sender: its address.
         withdrawn: the requests that the sender has withdrawn, each with the number that a message would have got at that time.
     """
 
+    sender: str
     messages: deque[_Message] = Factory(deque)
     withdrawn: OrderedDict[Withdrawal, int] = Factory(OrderedDict)
 
@@ -93,10 +95,22 @@ class Backlog(ABC):
     def _add(self, peer: str, channel: str, rows: list[PlainRow], size_bytes: int, arrived_at: float) -> None:
         if rows:
             row_bytes = size_bytes // len(rows)
-            lane = self._lanes.setdefault(address_of_peer(peer), _Lane())
-            lane.messages += [_Message(channel, row, row_bytes, next(self._numbers), arrived_at) for row in rows]
+            self._lane_of(peer).messages += [_Message(channel, row, row_bytes, next(self._numbers), arrived_at) for row in rows]
             self.size += len(rows)
             self.size_bytes += len(rows) * row_bytes
+
+    def _put_back(self, chunks: list[Chunk], arrived_at: float) -> None:
+        """Let messages wait again, ahead of all others of their senders, and of all barriers."""
+        for channel, rows, size_bytes, peer in reversed(chunks):
+            if rows:
+                row_bytes = size_bytes // len(rows)
+                self._lane_of(peer).messages.extendleft(_Message(channel, row, row_bytes, -1, arrived_at) for row in reversed(rows))
+                self.size += len(rows)
+                self.size_bytes += len(rows) * row_bytes
+
+    def _lane_of(self, peer: str) -> _Lane:
+        sender = address_of_peer(peer)
+        return self._lanes.setdefault(sender, _Lane(sender))
 
     def add_barrier(self, callback: Callable[[], None]) -> None:
         """Do the work of `InputBarriers.add` while messages wait here."""
@@ -131,7 +145,7 @@ class Backlog(ABC):
         self._looked_at = now
         self.is_commit_due = True
         if self._lanes:
-            oldest = min((lane.messages[0] for lane in self._lanes.values()), key=lambda message: message.number)
+            oldest = min((lane.messages[0] for lane in self._lanes.values()), key=lambda message: (message.number, message.arrived_at))
             self._machine.timetable.input_waits_since = oldest.arrived_at
             self._release_barriers(oldest.number)
         notice = BusyNotice(self._outbox.me, "", None, ())
@@ -172,7 +186,7 @@ class Backlog(ABC):
             # An equal row that arrived after the withdrawal is a retry, and must run.
             if lane.withdrawn.pop(Withdrawal(message.channel, tuple(sorted(digests))), -1) > message.number:
                 return 0
-        self._mailbox.put(message.channel, [message.row], message.size_bytes)
+        self._mailbox.put(message.channel, [message.row], message.size_bytes, lane.sender)
         return 1
 
     def close(self) -> None:
