@@ -17,6 +17,7 @@ from functools import cache, partial
 from typing import Any, NamedTuple
 
 import bloompy_fs
+import bloompy_paxos
 from benchmarks.bulky_service import CHANNELS
 from benchmarks.figures import Figure
 from benchmarks.measure import Unavailable, command_parser, peak_memory_bytes, run_figures
@@ -26,10 +27,13 @@ from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.runtime.transports.client_transport import ClientTransport
 from bloompy_fs.client.namespace import PAGE_LIMIT
 from bloompy_fs.common.operations import PATHS_LIMIT
+from bloompy_paxos.errors import NoAnswer, RequestRefused
 
 LIMIT_MB = 300
 _SECRET = secrets.token_hex(16)
 _zeros = cache(bytes)
+_long_path = cache(lambda length: "/".ljust(length, "x"))
+_VALUE_BYTES = 990_000
 _DEEP = 16 * f"/{0:0250}"
 _SOURCES = tuple(f"{_DEEP}/{number}" for number in range(PATHS_LIMIT))
 
@@ -100,7 +104,10 @@ class UserService:
 
 
 class NameNodes:
-    """NameNodes without DataNodes. The largest valid request has 4 MB, and concatenates files with long paths, which don't exist."""
+    """NameNodes without DataNodes. The largest valid request has 4 MB, and concatenates files with long paths, which don't exist.
+
+    A failing request has a path of 7 MB.
+    """
 
     def __init__(self, count: int) -> None:
         self.cluster = bloompy_fs.LocalCluster(0, processes=True, namenodes=count, secret=_SECRET)
@@ -108,6 +115,8 @@ class NameNodes:
 
     async def prepare(self, load: Load) -> Load:
         """Create a full page of a listing, which is the large reply. It has only 600 KB, so return a load with more calls."""
+        if load.fails:
+            return LOADS["large-requests"]._replace(fails=True)
         if not load.reply_bytes:
             return load
         async with bloompy_fs.AsyncClient(self.cluster.namenode, _SECRET) as fs:
@@ -121,6 +130,8 @@ class NameNodes:
             try:
                 if load.reply_bytes:
                     await session.answer("ls", "/large", ("", PAGE_LIMIT), writes=False)
+                elif load.fails:  # Our client would refuse to send this path.
+                    await session.answer("mkdir", _long_path(load.request_bytes), ())
                 elif load.request_bytes:
                     await session.answer("concat", f"{_DEEP}/target", (_SOURCES[: load.request_bytes // len(_DEEP)],))
                 else:
@@ -134,14 +145,56 @@ class NameNodes:
             yield Client(request, session._peer._transport)
 
 
-SERVICES: dict[str, Callable[[], UserService | NameNodes]] = {
+class Store:
+    """Three replicas of the key-value store. All requests use the same key."""
+
+    def __init__(self) -> None:
+        self.cluster = bloompy_paxos.LocalCluster(3, processes=True, secret=_SECRET)
+
+    async def prepare(self, load: Load) -> Load:
+        """Store the large reply. Unless a load is meant to fail, return one with smaller values that the store accepts, and more calls."""
+        if not load.fails:
+            pieces = 1 + max(load.request_bytes, load.reply_bytes) // _VALUE_BYTES
+            load = load._replace(
+                calls=pieces * load.calls,
+                request_bytes=min(load.request_bytes, _VALUE_BYTES),
+                reply_bytes=min(load.reply_bytes, _VALUE_BYTES),
+            )
+        async with bloompy_paxos.AsyncClient(self.cluster.addresses, _SECRET) as store:
+            await store.put("large", _zeros(load.reply_bytes))
+        return load
+
+    @asynccontextmanager
+    async def client(self) -> AsyncIterator[Client]:
+        async def request(load: Load) -> bool:
+            try:
+                if load.reply_bytes:
+                    await store.get("large")
+                elif load.fails:
+                    await store.command(("no such command", _zeros(load.request_bytes)))
+                else:
+                    await store.put("key", _zeros(load.request_bytes))
+            except RequestRefused:
+                return load.fails
+            except NoAnswer:
+                return False
+            return True
+
+        async with bloompy_paxos.AsyncClient(self.cluster.addresses, _SECRET, timeout_s=Load().timeout_s) as store:
+            yield Client(request, store._requests._peer._transport)
+
+
+type Service = UserService | NameNodes | Store
+
+SERVICES: dict[str, Callable[[], Service]] = {
     "replicated": partial(UserService, "Replicated"),
     "partitioned": partial(UserService, "Partitioned"),
+    "store": Store,
     "namenode": partial(NameNodes, 1),
     "namenodes": partial(NameNodes, 3),
 }
-_SKIPPED = {("partitioned", "deposed"), *itertools.product(("namenode", "namenodes"), ("failing", "deposed"))}
-"""Only in a replicated group do replies fill the log. At a NameNode, the large requests already fail."""
+_SKIPPED = {(name, "deposed") for name in SERVICES if name != "replicated"}
+"""Only in a replicated group do replies fill the log."""
 
 
 async def freeze(server: Any) -> None:
@@ -153,7 +206,7 @@ async def freeze(server: Any) -> None:
         server.process.send_signal(signal.SIGCONT)
 
 
-async def answered_share(service: UserService | NameNodes, load: Load) -> float:
+async def answered_share(service: Service, load: Load) -> float:
     """Put a load on a service, and return the fraction of the reading clients' calls that it has answered."""
     load = await service.prepare(load)
     async with AsyncExitStack() as stack:

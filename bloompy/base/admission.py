@@ -21,6 +21,8 @@ class Admission:
         weight: gets the columns `op` and `args` of a request, and returns for how many requests it counts, because its reply may be large.
             Nobody has checked these values yet. With None, each request counts once.
         weighed_in: those of `open_in` in which such requests can wait. They have the same two columns.
+        shorten: gets the row of a large request as it arrives. If the rules will refuse it for its size, it returns a smaller row that
+            they refuse too, and otherwise the same one. It also returns how many bytes that saves.
     """
 
     channels: tuple[str, ...]
@@ -30,3 +32,4 @@ class Admission:
     limit: int | Callable[[Mapping[str, Any]], int]
     weight: Callable[[Any, Any], int] | None = None
     weighed_in: tuple[str, ...] = ()
+    shorten: Callable[[tuple[Any, ...]], tuple[tuple[Any, ...], int]] | None = None

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from enum import Enum, auto
 from typing import Any
 
-from bloompy_fs.common.paths import join, name_of
+from bloompy_fs.common.paths import PATH_LIMIT_BYTES, join, name_of
 
 REPLICATION_LIMIT = 512
 """The maximum number of replicas of a chunk."""
@@ -108,6 +108,29 @@ def request_weight(op: str, args: tuple[Any, ...]) -> int:
     if op != "ls" or len(args) < 2 or type(args[1]) is not int or not 0 < args[1] <= PAGE_LIMIT:
         return 1
     return 1 + args[1] // _ENTRIES_PER_REQUEST
+
+
+def with_long_paths_cut(request: tuple[Any, ...]) -> tuple[tuple[Any, ...], int]:
+    """Cut the overlong paths of an unchecked request, and return it with the number of characters saved.
+
+    These paths stay too long, so the leader refuses the request as usual. But no NameNode has to queue or forward megabytes until then.
+    """
+    *head, op, path, args = request
+    saved = 0
+
+    def cut(text: Any) -> Any:
+        nonlocal saved
+        if type(text) is not str or len(text) <= PATH_LIMIT_BYTES + 1:
+            return text
+        saved += len(text) - PATH_LIMIT_BYTES - 1
+        return text[:PATH_LIMIT_BYTES] + "x"  # The cut must not leave an empty name, which would be another error.
+
+    if op == "rename" and args:
+        args = (cut(args[0]), *args[1:])
+    elif op == "concat" and args and type(args[0]) is tuple:
+        args = (tuple(map(cut, args[0])), *args[1:])
+    shortened = (*head, op, cut(path), args)
+    return shortened, saved
 
 
 def merged_summaries(parts: list[tuple[int, ...]]) -> tuple[int, ...]:

@@ -15,6 +15,7 @@ from bloompy.runtime.counters import Counters
 from bloompy.runtime.recording import recorder
 from bloompy.runtime.stores import MemoryStore
 from bloompy.runtime.ticks import tick_results
+from bloompy.runtime.ticks.mailbox import Mailbox
 from bloompy.sim import Simulation
 from bloompy_fs.common.operations import request_weight
 
@@ -118,3 +119,29 @@ def test_a_namenode_answers_few_listings_in_one_tick(monkeypatch, namenodes):
 @pytest.mark.parametrize("args", [(), ("",), ("", None), ("", "9"), ("", -1), ("", 10**30), ("", 1.5)])
 def test_a_malformed_listing_counts_as_one_request(args):
     assert request_weight("ls", args) == 1
+
+
+@pytest.mark.parametrize("namenodes", [1, 3])
+def test_a_namenode_refuses_overlong_paths_without_keeping_them(monkeypatch, namenodes):
+    long = 50_000 * "/a"
+    requests = [("mkdir", long, ()), ("rename", "/a", (long, False, False)), ("concat", "/a", (("/b", long),))]
+    sizes = []
+    put = Mailbox.put
+
+    def measuring(mailbox, channel, rows, *arguments):
+        if channel in ("request", "passed"):
+            sizes.extend(len(repr(row)) for row in rows)
+        put(mailbox, channel, rows, *arguments)
+
+    async def ask():
+        async with bloompy_fs.AsyncClient(cluster.namenode, cluster.secret) as fs:
+            [session] = fs._metadata._partitions  # The client's own methods would refuse these paths.
+            return [(await session.answer(*request))[0] for request in requests]
+
+    monkeypatch.setattr(Mailbox, "put", measuring)
+    sim = Simulation(trace=False, allow="undeliverable")
+    with closing(sim), bloompy_fs.LocalCluster(0, namenodes=namenodes, sim=sim) as cluster:
+        task = sim.spawn(ask)
+        sim.run_until(task.done, limit_s=30)
+    assert task.result() == ["ENAMETOOLONG", "ENAMETOOLONG", "EINVAL"]
+    assert max(sizes) < 5_000

@@ -85,6 +85,7 @@ class RequestQueue:
         self._acked_in = {channel: schemas[channel].index.get("acked") for channel in self.channels}
         self._open_in = [table for table in admission.open_in if table in schemas]  # A subclass may have another log.
         self._weight = admission.weight
+        self._shorten = admission.shorten
         self._weighed_in = admission.weighed_in
         weighed = (*self.channels, *self._weighed_in) if self._weight else ()
         self._operation_in = {name: itemgetter(schemas[name].index["op"], schemas[name].index["args"]) for name in weighed}
@@ -105,6 +106,10 @@ class RequestQueue:
         """Pass the requests of a frame to the mailbox, or let them wait."""
         weight = self._weight_of(channel, rows) if self._weight else len(rows)
         if weight > self._credit or frame_bytes > self._small_bytes:
+            if self._shorten is not None and frame_bytes > self._small_bytes:
+                shortened = list(map(self._shorten, rows))
+                rows = [row for row, _ in shortened]
+                frame_bytes -= sum(saved_bytes for _, saved_bytes in shortened)
             size_bytes = frame_bytes // len(rows)
             self._credit = 0 if self.size else max(0, self._limit_for(size_bytes) - self._open_count() - self._unread_count())
             if weight > self._credit:
