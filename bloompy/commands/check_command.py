@@ -67,6 +67,7 @@ def check(
     from bloompy.language.analysis.checking import check as analyse
     from bloompy.language.analysis.own_rules import without_inherited
     from bloompy.language.analysis.partitioning.choices import partition_choices
+    from bloompy.program.services import unserved
     from bloompy.runtime.groups.shape import single_node_class
 
     accepted = {name: "" for argument in allowed for name in argument.split(",") if name}
@@ -79,8 +80,8 @@ def check(
                 report = without_inherited(report, single_node_class(program))
         except BloomError as error:
             raise click.UsageError(str(error)) from None
-    written = single_node_class(program).program_ir
-    choices = partition_choices(written)
+    written = single_node_class(program)
+    choices = partition_choices(unserved(written, written.program_ir))
     if as_json:
         write_json(report.data() | {"partitioning": _choices_data(choices)})
     elif as_html:

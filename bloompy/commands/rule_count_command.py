@@ -1,6 +1,6 @@
 """The command `bloompy count`, which counts the rules of a program and their lines.
 
-Each statement in a `@rule`, `@bootstrap` or `@migration` method is a rule, even if it only assigns a local name.
+Each statement in a `@rule`, `@operation`, `@bootstrap` or `@migration` method is a rule, even if it only assigns a local name.
 Each statement in an `@invariant` method is an invariant. Declarations of collections, params and modules are counted separately.
 Comments, blank lines, docstrings, `def` lines and decorators do not count. The command parses the files.
 It imports a file only if its argument names a class, as in `routes.py:Routes`.
@@ -26,7 +26,7 @@ from bloompy.commands.output import json_option, prints_to_stderr, write_json, w
 if TYPE_CHECKING:  # Importing the language is slow, and only a target that names a class needs it.
     from bloompy.program import Bloom
 
-_RULES = {"rule", "bootstrap", "migration"}
+_RULES = {"rule", "bootstrap", "migration", "operation"}
 _DECLARING = {"table", "scratch", "channel", "loopback", "periodic", "expired", "stdio", "interface", "param", "module", "lattice"}
 
 
@@ -35,7 +35,7 @@ class RuleLineCount:
     """The counts for one class or file, or their sum.
 
     Attributes:
-        methods: the number of `@rule`, `@bootstrap` and `@migration` methods.
+        methods: the number of `@rule`, `@operation`, `@bootstrap` and `@migration` methods.
         rules, lines: the number of statements in these methods, and their lines.
         invariants, invariant_lines: the number of statements in `@invariant` methods, and their lines.
         declarations, declaration_lines: the number of declared collections, params and modules, and their lines.
@@ -133,10 +133,14 @@ def _count_method(node: ast.FunctionDef, code: frozenset[int]) -> RuleLineCount:
 
 
 def _count_statements(statements: Sequence[ast.stmt]) -> int:
-    """Return the number of queries, assignments and checks, including those in blocks."""
+    """Return the number of queries, assignments, checks and replies, including those in blocks."""
     nested = (node for statement in statements for node in ast.walk(statement))
     counted_kinds = ast.Expr | ast.Assign | ast.AnnAssign | ast.AugAssign | ast.Assert | ast.Raise
-    return sum(isinstance(node, counted_kinds) and not _is_docstring_or_pass(node) for node in nested)
+    return sum((isinstance(node, counted_kinds) and not _is_docstring_or_pass(node)) or _is_reply(node) for node in nested)
+
+
+def _is_reply(node: ast.AST) -> bool:
+    return isinstance(node, ast.Return) and node.value is not None
 
 
 def _called_names(expression: ast.expr | None) -> set[str]:

@@ -43,6 +43,22 @@ def unserved(cls: type[Any], program: nodes.Program) -> nodes.Program:
     return before_serving
 
 
+def service_requests(program: nodes.Program) -> dict[str, tuple[str, str]]:
+    """Return the entries of `__requests__` for a service. A poll or a call that may wait is not timed, since it is slow by design."""
+    if program.unserved is None:
+        return {}
+    channels = (channel for channel in program.collections if channel.served and channel.kind == "channel")
+    requests = (channel for channel in channels if "call_to" in channel.schema.index)
+    prompt = (channel.name for channel in requests if {"call_withdraws", "call_closes"}.isdisjoint(channel.schema.names))
+    return {name: ("bloompy.response", name.removeprefix("bloompy.").rpartition(".")[0] or "describe") for name in prompt}
+
+
+@cached_per_class
+def privacy_of_service(service: type[Any]) -> Any:
+    """Return the `ServicePrivacy` of a service."""
+    return import_module("bloompy.runtime.services.private_values").ServicePrivacy(service)
+
+
 def operation_handle(name: str, operation: Operation[..., Any], host: CollectionHost) -> Any:
     """Return the attribute of an instance for one of its operations."""
     return import_module("bloompy.runtime.services.local_calls").OperationHandle.of(name, operation, host)

@@ -31,6 +31,7 @@ class SentByPython(NamedTuple):
     channel: str
     columns: tuple[str, ...]
     row: PlainRow
+    words: str
 
 
 class TraceWriter:
@@ -96,19 +97,24 @@ class TraceWriter:
         if not self.is_on:
             return
         text = f"{request.name}{exact_text(row)}"
-        label = row_text(request.name, request.schema.names, row)
+        label = row_text(request.name, request.schema.names, row, wording=request.wording)
         if reply:
             ending = type(result).__name__ if isinstance(result, BaseException) else exact_text(result)
             text += f" -> {ending}"
-            label += f" -> {row_text(reply, getattr(result, '_fields', ()), result) if isinstance(result, tuple) else ending}"
+            if isinstance(result, tuple):
+                ending = row_text(reply, getattr(result, "_fields", ()), result, wording=node.front.calls.collection(reply).wording)
+            label += f" -> {ending}"
         self.node("operation", node, text)
         self._events[-1].label = label
 
     def send(self, node: SimHost, channel: str, rows: Iterable[PlainRow]) -> None:
         """Note that Python code sends messages. This is not an event, because the frames have their own."""
         if self.is_on:
-            columns = node.front.calls.collection(channel).schema.names
-            self.sent_by_python += [SentByPython(self._agenda.now, (node.shown_as or node).address, channel, columns, row) for row in rows]
+            declared = node.front.calls.collection(channel)
+            address = (node.shown_as or node).address
+            for row in rows:
+                words = "" if declared.wording is None else declared.wording(row)
+                self.sent_by_python.append(SentByPython(self._agenda.now, address, channel, declared.schema.names, row, words))
 
     def frame(self, kind: EventKind, frame: SimFrame, text: str) -> None:
         """Record an event of a frame. A delivery or rejection belongs to the receiver, and any other event to the sender."""

@@ -16,6 +16,7 @@ from bloompy.base.human_readable_text import counted
 from bloompy.engine.explain.profile import Profile
 from bloompy.engine.incremental import evaluator
 from bloompy.language.analysis.repeated_statements import round_remarks
+from bloompy.language.analysis.rule_authors import is_served
 from bloompy.language.ir.nodes import Rule
 
 type Place = tuple[str, int, int, str, int, str]
@@ -76,7 +77,7 @@ class RuleCoverage:
         self._programs.add(id(program.program_ir))
         remarks = round_remarks(program.program_ir)
         for rule in program.program_ir.rules:
-            if rule.kind != "invariant" and rule.statement >= 0 and not program.program_ir.by_name[rule.head].form:
+            if rule.kind != "invariant" and rule.statement >= 0 and not is_served(rule) and not program.program_ir.by_name[rule.head].form:
                 self._places.setdefault(_identity(rule), _place(rule, remarks.get((rule.label, rule.statement), "")))
 
 

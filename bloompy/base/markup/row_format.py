@@ -27,7 +27,13 @@ def rounded_text(value: Any) -> str:
 
 
 def row_text(
-    collection: str, columns: Sequence[str], row: Sequence[Any], *, without: int | None = None, show: ValueFormat = rounded_text
+    collection: str,
+    columns: Sequence[str],
+    row: Sequence[Any],
+    *,
+    without: int | None = None,
+    show: ValueFormat = rounded_text,
+    wording: Callable[[Sequence[Any]], str] | None = None,
 ) -> str:
     """Format a row like `put(key=k, value=1)`. A sole column with the name of its collection is not named twice: `term(3)`.
 
@@ -37,7 +43,10 @@ def row_text(
         row: the values.
         without: the index of a column to omit, such as a message's address, which an arrow already shows.
         show: formats one value. Pass `str` if the values are texts already.
+        wording: that of the collection, if it has one. It then formats the row, unless the columns don't fit.
     """
+    if wording is not None and len(columns) == len(row):
+        return wording(row)
     positions = [i for i in range(len(row)) if i != without]
     has_names = len(columns) == len(row) and [columns[i] for i in positions] != [collection.rpartition(".")[2]]
     cells = (f"{columns[i]}={show(row[i])}" if has_names else show(row[i]) for i in positions)

@@ -53,6 +53,7 @@ from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.resumable_scans import ResumableScan, resumable_scan
 from bloompy.errors import UsageError
 from bloompy.language.analysis.dependencies import ranks_rows
+from bloompy.language.analysis.rule_authors import is_served
 from bloompy.language.compiler.quoting.one_line_source import rule_source_text
 from bloompy.language.compiler.quoting.written_forms import WrittenForms
 from bloompy.language.ir.inlined_subqueries import is_inlined_subquery
@@ -138,6 +139,7 @@ class _ExplanationBuilder:
     Attributes:
         schemas: the schema of each lowered relation.
         source_rules: the rules before lowering, by `rule_identity`.
+        shows_serving: whether to include the rules and collections that serve clients.
         index_users: for each index `(relation, columns)`, the plans that read it, as an ordered set. `rule_plan` fills this dict.
     """
 
@@ -147,12 +149,16 @@ class _ExplanationBuilder:
         self.program = internals.program
         self.schemas = {name: declared.schema for name, declared in self.lowered.relations.items()}
         self.source_rules = {rule_identity(rule): rule for rule in self.program.rules}
+        self.shows_serving = True
         self.index_users: dict[tuple[str, tuple[int, ...]], dict[str, None]] = {}
 
     def explanation(self, part: str | None) -> Explanation:
         """Return the explanation of the collection or rule `part`, or of the whole program if `part` is None."""
         # The rules come first, because describing them fills `index_users`, which the descriptions of the relations need.
         components = [component for component in self.lowered.components if not component.relations[0].startswith(CHECK)]
+        # A profile must account for all time, and `part` may name anything.
+        self.shows_serving = self.program.unserved is None or part is not None or self.internals.profile is not None
+        components = [component for component in components if any(self._is_shown(lowered.rule) for lowered in component.derivations)]
         rules_by_component = [tuple(self.rule_plans(component)) for component in components]
         strata = [
             StratumPlan(
@@ -166,7 +172,8 @@ class _ExplanationBuilder:
             )
             for number, (component, rule_plans) in enumerate(zip(components, rules_by_component, strict=True), 1)
         ]
-        derived = {name for component in self.lowered.components for name in component.relations}
+        listed = self.lowered.components if self.shows_serving else components
+        derived = {name for component in listed for name in component.relations}
         inputs = [self.relation_plan(name) for name in self.lowered.relations if name not in derived and self._is_worth_listing(name)]
         profile = self.internals.profile
         ticks = profile.ticks if profile is not None else None
@@ -197,9 +204,19 @@ class _ExplanationBuilder:
             return f"invariant {rule.label}"
         return f"messages on {rule.head}" if rule.operator == "<~" else f"{rule.head} {rule.operator} …, at the next tick"
 
+    def _is_shown(self, rule: Rule) -> bool:
+        """Return whether a rule is listed."""
+        if self.shows_serving:
+            return True
+        source = self.source_rules.get(rule_identity(rule), rule)
+        head = self.program.by_name.get(source.head)
+        return not is_served(source) and (head is None or not head.served or bool(source.scope))
+
     def _is_worth_listing(self, name: str) -> bool:
         """Return whether to list an input relation. Every program has `dead_letter`, so it is listed only if it has rows or is read."""
         collection = self.program.by_name.get(name.removesuffix("!"))
+        if not self.shows_serving and base_name(name).removesuffix("!") not in self.program.without_serving.by_name:
+            return False
         # A hidden temporary without a rule has been replaced by a page.
         if name in (TICK, START) or (collection is not None and collection.form):
             return False
@@ -256,7 +273,7 @@ class _ExplanationBuilder:
     def rule_plans(self, component: Component) -> Iterator[RulePlan]:
         """Describe each rule of a component, except for the generated rules that only copy rows."""
         for derivation in component.derivations:
-            if not _is_copy(derivation):
+            if not _is_copy(derivation) and self._is_shown(derivation.rule):
                 yield self.rule_plan(derivation, component)
 
     def rule_plan(self, derivation: LoweredRule, component: Component) -> RulePlan:
@@ -283,14 +300,18 @@ class _ExplanationBuilder:
         There is one for each collection with pending changes, each outgoing channel, and each invariant.
         """
         for name, rules in self.lowered.pending.items():
+            if not any(self._is_shown(rule) for rule, _ in rules):
+                continue
             operators = ", ".join(dict.fromkeys(rule.operator for rule, _ in rules))
             labels = ", ".join(dict.fromkeys(rule.label for rule, _ in rules))
             yield f"{name} changes at the next tick: {operators} in {labels}"
         for channel, senders in self.lowered.sends.items():
+            if not self.shows_serving and channel not in self.program.without_serving.by_name:
+                continue
             occasions = ["when they appear" for standing, _ in senders if standing]
             occasions += ["in every tick that derives them" for _, transient in senders if transient]
             yield f"{channel} sends rows {' or '.join(dict.fromkeys(occasions))}"
-        for rule, _ in self.lowered.invariants:
+        for rule in (rule for rule, _ in self.lowered.invariants if self._is_shown(rule)):
             source_rule = self.source_rules.get(rule_identity(rule), rule)
             text = rule_source_text(source_rule, self.program)
             yield f"{rule.label} must find no rows:" + ("\n" + indent(text, "    ") if "\n" in text else f" {text}")

@@ -13,7 +13,8 @@ Begin with these modules:
   `recursion_ranks` and `stepwise_recursion` keep the derivations of recursive rows free of cycles.
 - `replay` records and replays ticks, and `timeline` stores the ticks during which each row existed.
 
-There are three smaller helper modules. `multi_node_rules` handles rules that span several nodes: it shows the user's rule instead of the
-rules generated from it. `row_parser` reads the rows that people type in questions. `wire_json` is the format in which a node sends an
+There are four smaller helper modules. `multi_node_rules` handles rules that span several nodes: it shows the user's rule instead of the
+rules generated from it. `service_calls` does the same for the rules that serve clients.
+`row_parser` reads the rows that people type in questions. `wire_json` is the format in which a node sends an
 answer to `bloompy ui`.
 """

@@ -45,6 +45,7 @@ from bloompy.base.stable_repr import stable_repr
 from bloompy.base.withheld import WithheldObject
 from bloompy.engine.provenance.line_wrapping import wrapped
 from bloompy.engine.rows.tick_types import PlainRow
+from bloompy.language.analysis.rule_authors import SERVED
 from bloompy.language.ir.program import shown_name
 
 type How = Literal[
@@ -124,6 +125,11 @@ class RuleText:
         return RuleText(self.label, self.place, self.source, is_ours=self.is_ours, part=self.part) if self.made else self
 
     @property
+    def is_served(self) -> bool:
+        """Whether bloompy has added the rule to serve clients."""
+        return SERVED in self.made.split(", ")
+
+    @property
     def short_place(self) -> str:
         """The file and line without directories. For a rule in a notebook, it is the line in its cell."""
         return short_place(self.place)
@@ -145,6 +151,7 @@ class Fact:
         written_name: the name of the collection in the source, such as "large" for the temporary "method:large".
         comment: the comment of the collection's declaration, or "".
         key: for a row of a table, the values of its key columns. Otherwise it is None.
+        words: for a call, or a message between a service and a client, the text that stands for the row. Otherwise it is "".
     """
 
     node: str
@@ -158,16 +165,17 @@ class Fact:
     written_name: str = field(default="", eq=False, repr=False)
     comment: str = field(default="", eq=False, repr=False)
     key: tuple[Any, ...] | None = field(default=None, eq=False, repr=False)
+    words: str = field(default="", eq=False, repr=False)
 
     @property
     def label(self) -> str:
         """The row as answers show it: `collection(column=value, …)`."""
-        return row_label(self.written_name or self.collection, self.columns, [*map(value_text, self.row)])
+        return self.words or row_label(self.written_name or self.collection, self.columns, [*map(value_text, self.row)])
 
     @property
     def text(self) -> str:
         """The row as `collection(values)`, without control characters."""
-        return row_text(self.collection, self.columns, [*map(value_text, self.row)])
+        return self.words or row_text(self.collection, self.columns, [*map(value_text, self.row)])
 
     @property
     def where(self) -> str:
@@ -289,8 +297,10 @@ class Derivation:
             case "received" if self.message is not None and self.message.one_end:
                 return f"received from {self.message.source}"
             case "received" if self.message is not None:
-                origin = f"in {self.inserted_by}" if self.inserted_by else "not by a rule"
-                return f"sent by {self.message.source} at {time_text(self.message.sent)}, {origin}"
+                sent = f"sent by {self.message.source} at {time_text(self.message.sent)}"
+                if self.inserted_by:
+                    return f"{sent}, in {self.inserted_by}"
+                return sent if self.fact.words else f"{sent}, not by a rule"
             case "inserted" if self.inserted_by:
                 return f"inserted by {self.inserted_by}"
             case "stayed":

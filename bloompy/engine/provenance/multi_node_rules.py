@@ -22,6 +22,7 @@ from attrs import evolve, field, frozen
 from bloompy.engine.provenance.answers import Absence, Derivation, Fact, Message, RuleText
 from bloompy.engine.provenance.backward_query import key_text, pattern_text
 from bloompy.engine.provenance.derivation_search import Prover
+from bloompy.engine.provenance.service_calls import without_serving
 from bloompy.engine.rows.tick_types import PlainRow
 
 _MAX_ALTERNATIVES = 4
@@ -52,7 +53,7 @@ class LatestDerivations:
     row is explained by its first insertion.
 
     Attributes:
-        made: True shows the generated rules and messages that implement a multi-node rule. False shows the rule as the user wrote it.
+        made: True shows the generated rules and messages that implement a multi-node rule, or that serve clients.
         _refresh_ticks: maps each soft row seen so far to a tick. Only the occurrence in that tick is explained by the latest refresh.
     """
 
@@ -71,7 +72,7 @@ class LatestDerivations:
                 self._refresh_ticks[row_identity] = alternatives[0].premises[0].tick
         else:
             alternatives = prover.derivations(fact)
-        return alternatives if self.made else _as_written(prover, fact, alternatives)
+        return alternatives if self.made else _as_written(prover, fact, without_serving(prover, fact, alternatives))
 
 
 def _rewrite(prover: Prover, fact: Fact, derivation: Derivation) -> Iterator[Derivation]:

@@ -277,6 +277,7 @@ def page_fact(fact: Fact) -> PageFact:
     """Convert a fact, without a derivation."""
     row = cells(fact.row)
     label = row_label(fact.written_name or fact.collection, fact.columns, row) if fact.columns else ""
+    label = fact.words or label
     return PageFact(fact.collection, row, fact.node, fact.incarnation, fact.tick, fact.time, label=label, comment=fact.comment)
 
 

@@ -18,6 +18,7 @@ from bloompy.engine.provenance.answers import Derivation, Fact, Message, Why, va
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.multi_node_rules import LatestDerivations
 from bloompy.engine.provenance.replay import BatchRecorder, Replay
+from bloompy.engine.provenance.service_calls import is_bookkeeping
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UsageError
 from bloompy.language.ir.program import shown_name, suggestible
@@ -191,9 +192,10 @@ def graph(prover: Prover, root: Fact, limit: int = DEFAULT_FACT_LIMIT, show_gene
     With `show_generated`, a multi-node rule is shown as the generated rules and messages that implement it.
     """
     derivations: dict[Fact, tuple[Derivation, ...]] = {}
-    root = prover.world.prover(root.node, root.incarnation).described(root)
+    root_prover = prover.world.prover(root.node, root.incarnation)
+    root = root_prover.described(root)
     queue = deque([root])
-    derivations_of = LatestDerivations(show_generated)
+    derivations_of = LatestDerivations(show_generated or is_bookkeeping(root_prover.program.by_name[root.collection]))
     related: deque[Fact] = deque()
     broad_limit = limit * 3 // 4 if limit >= _LARGE_LIMIT else limit
     while queue and len(derivations) < limit:

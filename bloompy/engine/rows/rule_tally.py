@@ -9,6 +9,7 @@ from operator import gt
 from typing import Any
 
 from bloompy.engine.rows.tick_types import PlainRow
+from bloompy.language.analysis.rule_authors import is_served
 from bloompy.language.ir.nodes import Program, Rule
 
 type RuleCounts = dict[int, int]
@@ -79,9 +80,9 @@ def is_listed(rule: Rule) -> bool:
     """Return whether reports show the count of this rule.
 
     Reports omit invariants. They also omit the rules that bloompy adds for lattices (`statement` is -1) and for soft tables (the rewrite
-    "refreshing").
+    "refreshing"), and to serve clients.
     """
-    return rule.kind != "invariant" and rule.statement >= 0 and "refreshing" not in rule.made
+    return rule.kind != "invariant" and rule.statement >= 0 and "refreshing" not in rule.made and not is_served(rule)
 
 
 def count_new(counts: RuleCounts, old_rows: Mapping[Any, PlainRow], rows: Mapping[Any, PlainRow], ends: Iterable[tuple[int, int]]) -> None:

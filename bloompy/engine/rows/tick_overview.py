@@ -28,7 +28,11 @@ def _declared_excerpts(tick: Tick, program: Program) -> list[Excerpt]:
         name = collection.name
         columns = collection.schema.names[: collection.schema.shown]
         inserted = tick.inserted.get(name, ())
-        if collection.kind == "table":
+        if collection.served:
+            if collection.wording is not None and collection.kind == "channel":
+                responses = [(collection.wording(row),) for row in tick.sent.get(name, ())]
+                messages.append(Excerpt.of("responses", "sent", ("response",), responses))
+        elif collection.kind == "table":
             tables.append(Excerpt.of_changes(name, "", columns, tick.deleted.get(name, ()), inserted))
         else:
             messages.append(Excerpt.of(name, "sent", columns, tick.sent.get(name, ())))

@@ -32,6 +32,8 @@ def explain_dead_letter(
     names = prover.program.schemas[collection].names
     failed_tick = prover.replay.last + 1
     fact = Fact(node, prover.incarnation, failed_tick, collection, row, time, names)
+    if len(row) == len(names):
+        fact = prover.described(fact)
     # If no node sent the row, the test must have inserted it.
     yield explain_untraced_fact(cluster, fact, cluster.refused(fact) or (Derivation(fact, "inserted"),))
     if isinstance(cause, KeyConflict):

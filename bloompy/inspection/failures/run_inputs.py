@@ -47,7 +47,8 @@ def _inputs(run: SteppedRun, error: BaseException) -> list[_Input]:
         else:
             inputs.append(_Input(given.time, given.node, short_row(run, given)))
     for sent in run.sim.notes.sent_by_python:
-        inputs.append(_Input(sent.time, sent.node, short_row(run, Fact(sent.node, 0, 0, sent.channel, sent.row, sent.time, sent.columns))))
+        fact = Fact(sent.node, 0, 0, sent.channel, sent.row, sent.time, sent.columns, words=sent.words)
+        inputs.append(_Input(sent.time, sent.node, short_row(run, fact)))
     return sorted(inputs, key=lambda given: given.time)
 
 

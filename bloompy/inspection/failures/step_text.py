@@ -11,6 +11,7 @@ from bloompy.base.markup.row_format import RowChange, ValueFormat, row_text, sho
 from bloompy.base.markup.value_format import cut, value_text
 from bloompy.engine.provenance.answers import Derivation, Fact, Message, RuleText
 from bloompy.engine.provenance.derivation_search import Prover
+from bloompy.engine.provenance.service_calls import without_serving
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.inspection.failures.run_steps import CAUSES, CHANGES, RowEvent, RunStep, SteppedRun
 from bloompy.runtime.recording.trace_events import shown
@@ -42,6 +43,8 @@ def short_row(run: SteppedRun, fact: Fact, without: int | None = None, *, is_exa
         without: the position of a column to leave out.
         is_exact: whether floats keep all their digits. Otherwise, time stamps are rounded to milliseconds, and others to 12 digits.
     """
+    if fact.words:
+        return shortened(fact.words, ROW_COLUMNS)
     row = fact.row if is_exact else _rounded_row(run, fact)
     show = _short_values(run, [value for i, value in enumerate(row) if i != without], shown if is_exact else value_text)
     return shortened(row_text(fact.collection, fact.columns, row, without=without, show=show), ROW_COLUMNS)
@@ -214,7 +217,7 @@ class StepWording:
             return group[0].fact.collection
         # A message to several receivers is one row here. Different rows stay apart, even if their short texts are equal.
         events = {self._payload(event.fact): event for event in group}
-        collection = group[0].fact.collection
+        collection = "" if group[0].fact.words else group[0].fact.collection
         texts: dict[str, str] = {}
         for payload in dict.fromkeys(self._payload(event.fact) for event in sorted(group, key=self._importance_of)[::-1]):
             event = events[payload]
@@ -260,20 +263,20 @@ class StepWording:
         derivation = derivation_of(prover, event)
         if derivation is None:
             return f" [{_cause_without_rule(prover, event)}]"
-        derivations = [derivation]
+        derivations = [*without_serving(prover, event.fact, (derivation,))]
         for current in derivations:  # The list grows, which makes this a breadth-first search.
             for premise in current.premises:
                 is_view = prover.program.by_name[premise.collection].kind in ("scratch", "temporary", "input", "output")
                 if is_view and len(derivations) < _VIEWS_FOLLOWED:
-                    derivations += prover.derivations(premise)[:1]
+                    derivations += without_serving(prover, premise, prover.derivations(premise))[:1]
         marks: dict[str, str] = {}
-        for rule in filter(None, (current.rule for current in derivations)):
+        for rule in (current.rule for current in derivations if current.rule is not None and not current.rule.is_served):
             method = rule.label.rpartition(".")[2]
             marks[method] = "!" if rule in self._unusual else marks.get(method, "")
         methods = [method + mark for method, mark in marks.items()]
         if self._run.sim.is_server(event.fact.node):  # The further ones are the same for all requests.
             del methods[_METHODS_OF_A_SERVER:]
-        return f" [{' ← '.join(methods)}]"
+        return f" [{' ← '.join(methods)}]" if methods else ""
 
 
 def _exact_rows(step: RunStep) -> set[object]:

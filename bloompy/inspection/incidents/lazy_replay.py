@@ -32,7 +32,8 @@ class _CheckedTickRange:
         while self._last_checked < tick and not self._has_diverged:
             step = self._last_checked + 1
             try:
-                self._has_diverged = compare_tick(self._window.tick(step), self.replay.tick(step), self._tables) is not None
+                mismatch = compare_tick(self._window.tick(step), self.replay.tick(step), self._tables, self._window.header)
+                self._has_diverged = mismatch is not None
             except Exception:  # rules may raise anything, but the recorded tick raised nothing
                 self._has_diverged = True
             if not self._has_diverged:

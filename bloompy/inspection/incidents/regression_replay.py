@@ -128,7 +128,7 @@ class WindowRerun:
             return Deviation(recorded, error=error)
         if isinstance(recorded, FailedTickRecord):
             return Deviation(recorded)
-        mismatch = compare_tick(recorded, tick, self._tables)
+        mismatch = compare_tick(recorded, tick, self._tables, self._window.header)
         return None if mismatch is None else self._deviation_unless_ignored(recorded, mismatch.extra_rows, mismatch.missing_rows)
 
     def _deviation_unless_ignored(self, tick: TickRecord, extra: Rows, missing: Rows) -> Deviation | None:

@@ -86,7 +86,7 @@ class GroupEntries:
     def _change_texts(self, log: str, table: int, deleted: bytes, written: bytes) -> Iterator[str]:
         """Yield a text for each key that a `Change` deletes, and each row that it writes. bloompy's own tables are left out."""
         name, columns, key_columns = self._tables.get((log, table), (f"table {table}", (), ()))
-        if ":" in name:
+        if ":" in name or name.startswith("bloompy."):
             return
         # The keys begin with a byte that names their encoding.
         for sign, names, data in (("-", key_columns, deleted[1:]), ("+", columns, written)):

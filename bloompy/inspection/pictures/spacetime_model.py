@@ -25,6 +25,7 @@ from bloompy.inspection.pictures.node_roles import Role, RoleTracker
 from bloompy.inspection.pictures.noise import without_idle_messages
 from bloompy.inspection.pictures.tables import of_interest
 from bloompy.language.compiler.quoting.collection_comments import comment_of, legend_lines
+from bloompy.language.ir.program import Wording
 
 if TYPE_CHECKING:
     from bloompy.language.ir.nodes import Program
@@ -209,6 +210,11 @@ class DiagramModel:
         schemas = (self.programs[node].schemas for node in (arrow.source, arrow.target) if node in self.programs)
         return next((by_name[name].names for by_name in schemas if name in by_name), ())
 
+    def wording(self, arrow: MessageArrow, channel: str) -> Wording | None:
+        """Return the wording of a message's channel, if it has one."""
+        declared = (self.programs[node].by_name.get(channel) for node in (arrow.source, arrow.target) if node in self.programs)
+        return next((collection.wording for collection in declared if collection is not None), None)
+
     def address_column(self, arrow: MessageArrow, channel: str) -> int | None:
         """Return the position of the receiver's address in the rows of a message."""
         return self.addresses[channel] if channel in self.addresses else _guess_address_column(arrow.rows[channel], arrow.target)
@@ -217,9 +223,10 @@ class DiagramModel:
         """Return the rows of a message as text, without their address column."""
         texts = []
         for channel, rows in arrow.rows.items():
-            columns = self.columns(arrow, channel) if with_names else ()
+            wording = self.wording(arrow, channel)
+            columns = self.columns(arrow, channel) if with_names or wording else ()
             address = self.address_column(arrow, channel)
-            texts += [row_text(channel, columns, row, without=address) for row in rows]
+            texts += [row_text(channel, columns, row, without=address, wording=wording) for row in rows]
         return texts
 
     def shared_label(self, arrows: Sequence[MessageArrow], columns: int) -> str:
@@ -232,6 +239,9 @@ class DiagramModel:
         for channel in first.rows:
             address = self.address_column(first, channel)
             for rows in zip(*(arrow.rows[channel][:SHOWN_FACTS] for arrow in arrows), strict=True):
+                if wording := self.wording(first, channel):
+                    texts.append(" or ".join(dict.fromkeys(map(wording, rows))))
+                    continue
                 variants = [set(map(brief_text, values)) for values in zip(*rows, strict=True)]
                 cells = [values.pop() if len(values) == 1 else "…" for values in variants]
                 texts.append(_MODULES.sub("", row_text(channel, self.columns(first, channel), cells, without=address, show=str)))
@@ -455,7 +465,9 @@ class DiagramBuilder:
             if rows and declared is not None and declared.kind == "input" and not self._is_left_out(event.node, name):
                 others = f" and {counted(len(rows) - 1, 'more row')}" if len(rows) > 1 else ""
                 (first,) = self.group_entries.readable(name, rows[:1])
-                texts.append(row_text(name.rpartition(".")[2], declared.schema.names, first, show=brief_text) + others)
+                texts.append(
+                    row_text(name.rpartition(".")[2], declared.schema.names, first, show=brief_text, wording=declared.wording) + others
+                )
         return texts
 
     def _is_left_out(self, node: str, collection: str) -> bool:

@@ -194,7 +194,7 @@ def tables_from(program: Program, held: Mapping[str, Iterable[PlainRow]], title:
 def of_interest(program: Program) -> Iterator[Collection]:
     """Yield the collections whose rows persist: tables, lattices, and views that span several nodes.
 
-    Skip the internal collections of `std/mirror.py`, which copies rows between nodes.
+    Skip the internal collections of `std/mirror.py`, which copies rows between nodes, and those that only serve clients.
     """
     for collection in program.collections:
         lasts = (
@@ -203,7 +203,7 @@ def of_interest(program: Program) -> Iterator[Collection]:
             or collection.kind in ("scratch", "output")
             and collection.schema.address is not None
         )
-        if lasts and not belongs_to_mirror(collection):
+        if lasts and not belongs_to_mirror(collection) and not collection.served:
             yield collection
 
 

@@ -18,6 +18,7 @@ from bloompy.base.human_readable_text import counted, did_you_mean, printable, s
 from bloompy.base.markup import html_markup
 from bloompy.base.plain_text import fitted_to_stdout
 from bloompy.errors import UsageError
+from bloompy.language.analysis.rule_authors import is_served
 from bloompy.language.compiler.quoting.one_line_source import rule_source_text
 from bloompy.language.ir.nodes import Program, Rule
 from bloompy.language.ir.printer import rule_text
@@ -129,7 +130,7 @@ def _statements(program: Program, part: str | None) -> Iterator[Statement]:
     written_by_user = {_origin(rule) for rule in original.rules if not rule.made}
     for rule in original.rules:
         # Skip implicit rules, and generated rules that are already listed under the rule that they came from.
-        if rule.statement < 0 or rule.made and _origin(rule) in written_by_user:
+        if rule.statement < 0 or rule.made and _origin(rule) in written_by_user or (part is None and is_served(rule)):
             continue
         if part is None or part in (rule.head, rule.label, rule.label.rpartition(".")[2], rule.module):
             place = short_place(str(rule.span)) if rule.span.line else ""

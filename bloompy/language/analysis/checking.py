@@ -23,6 +23,7 @@ from bloompy.language.analysis.generated_collections import SourceProgram
 from bloompy.language.analysis.lint import Finding, lint
 from bloompy.language.analysis.nonmonotone_reasons import Obstacle, is_compilers_read, obstacles
 from bloompy.language.analysis.order import OrderAnalysis, Point, order
+from bloompy.language.analysis.rule_authors import is_served
 from bloompy.language.analysis.stratification import closure_of
 from bloompy.language.analysis.written_migrations import without_migration_bookkeeping
 from bloompy.language.compiler.quoting.one_line_source import rule_source_text
@@ -138,7 +139,7 @@ def _judged(program: Program) -> Iterator[Judged]:
                 yield obstacle
 
     for rule in program.rules:
-        if rule.head and rule.statement >= 0 and rule.head not in subqueries:
+        if rule.head and rule.statement >= 0 and rule.head not in subqueries and not is_served(rule):
             yield Judged(rule, tuple(all_obstacles(rule)))
 
 

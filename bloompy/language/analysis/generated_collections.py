@@ -45,7 +45,7 @@ class GeneratedNames:
     def of(cls, program: Program) -> GeneratedNames:
         """Compare a localized program with its written form, and return the generated names."""
         original = program.written
-        hidden = frozenset(program.by_name) - frozenset(original.by_name)
+        hidden = frozenset(collection.name for collection in program.collections if not collection.served) - frozenset(original.by_name)
         rules: dict[str, list[Rule]] = {}
         for rule in original.rules:
             if rule.kind != "invariant":
@@ -106,7 +106,9 @@ class SourceProgram:
 
     @classmethod
     def of(cls, program: Program) -> SourceProgram:
-        """Return the program as the user wrote it, before any localization."""
+        """Return the program as the user wrote it, before any localization, and without the rules that serve its clients."""
+        if program.unserved is not None:
+            return cls.of(program.without_serving)
         mirrors = {collection.name.rpartition(".")[0] for collection in program.collections if collection.owner == MIRROR} - {""}
         if not mirrors:
             return cls(program.written)

@@ -114,7 +114,7 @@ class _Linter:
             if collection.optional and collection.kind != "periodic":
                 continue
             filled = collection.name in self._fills or collection.counts
-            read = collection.name in self._read_collections
+            read = collection.name in self._read_collections or collection.public
             if not filled and not read and collection.name.startswith("_") and is_our_file(collection.span.file):
                 continue  # A subclass has replaced the rules that use this private collection, and can't remove it.
             level: Level

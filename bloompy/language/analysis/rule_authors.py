@@ -16,7 +16,7 @@ READING = "reading"
 
 def is_served(rule: Rule) -> bool:
     """Return whether bloompy has added a rule to serve the clients of a class."""
-    return rule.made[-1:] == (SERVED,)
+    return SERVED in rule.made
 
 
 def is_written_by_user(rule: Rule) -> bool:

@@ -158,7 +158,7 @@ def tables(
     for table in persistent_collections(program):
         changed_at = recent.last(table.name)
         size = len(read(table.name))
-        if size or table.name != "dead_letter":
+        if (size or table.name != "dead_letter") and (not table.served or table.name == wanted):
             summaries.append((table.name, size, _seconds_ago(changed_at, now)))
     summaries.sort(key=_display_order)
     names = [name for name, _, _ in summaries]

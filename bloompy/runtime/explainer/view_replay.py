@@ -93,7 +93,7 @@ class ViewReplayer:
         # messages.
         if (self._given - snapshot.given) & self._scratches:
             recorded.sent = tick.sent
-        if (mismatch := compare_tick(recorded, tick, self._tables)) is not None:
+        if (mismatch := compare_tick(recorded, tick, self._tables, self._index.header)) is not None:
             self.differences[step] = mismatch
             return False
         self._snapshot = snapshot

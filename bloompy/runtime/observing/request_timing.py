@@ -8,6 +8,8 @@ cluster's web page uses to display a request:
     __requests__ = {"request": ("response", "{op} {path}")}     # the page shows "stat /bob/0112.log"
     ```
 
+The operations and reads of a service count without such a declaration.
+
 All replies are counted. Timing a request costs a few microseconds, so a busy node times only a sample.
 """
 
@@ -28,7 +30,8 @@ from bloompy.base.human_readable_text import printable
 from bloompy.base.throttled_failure_log import only_watches
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
 from bloompy.errors import UsageError
-from bloompy.language.ir.program import Program
+from bloompy.language.ir.program import Program, Wording
+from bloompy.program.services import service_requests
 from bloompy.schema import Schema
 
 MAX_FULLY_TIMED = 40
@@ -63,6 +66,7 @@ class RequestChannel:
         text: a format string that can use the columns of the request.
         of_request, of_reply: functions that return the values of the `common` columns, for a request and for a reply.
         common: the names of the columns in which a request and its reply agree.
+        wording: that of the request channel, which takes the place of `text`.
     """
 
     request: str
@@ -72,11 +76,12 @@ class RequestChannel:
     of_request: Key
     of_reply: Key
     common: tuple[str, ...]
+    wording: Wording | None = None
 
     def describe(self, row: PlainRow) -> str:
         """Return a short description of a request. If its values do not fit the format, return the name of the channel."""
         try:
-            text = self.text.format_map(dict(zip(self.schema.names, row, strict=True)))
+            text = self.wording(row) if self.wording else self.text.format_map(dict(zip(self.schema.names, row, strict=True)))
         except _FORMAT_ERRORS:
             text = self.request
         return printable(text if len(text) <= _MAX_TEXT_CHARS else f"{text[: _MAX_TEXT_CHARS - 1]}…")
@@ -109,9 +114,10 @@ class TimedRequest(NamedTuple):
     answered: int
 
     def as_json(self) -> dict[str, Any]:
-        """Return the request as a dict for observers. Its `kind` is the first word of its `text`, such as "stat"."""
+        """Return the request as a dict for observers. Its `kind` is the first word of its `text`, such as "stat", or its operation."""
         text = self.kind.describe(self.row)
-        description = {"text": text, "kind": text.partition(" ")[0], "request": self.kind.request, "key": self.kind.key(self.row)}
+        kind = self.kind.text if self.kind.wording else text.partition(" ")[0]
+        description = {"text": text, "kind": kind, "request": self.kind.request, "key": self.kind.key(self.row)}
         return {"s": round(self.s, 6), **description, "step": self.step, "answered": self.answered, "at": self.at}
 
 
@@ -121,7 +127,9 @@ def request_channels_of(declaring: type, program: Program) -> list[RequestChanne
     Raises:
         UsageError: if a name is not a channel, a reply has no key column of its request, or a format names an unknown column.
     """
-    return parse_request_channels(f"{declaring.__qualname__}.__requests__", getattr(declaring, "__requests__", {}), program)
+    place = f"{declaring.__qualname__}.__requests__"
+    declared = parse_request_channels(place, getattr(declaring, "__requests__", {}), program)
+    return declared + parse_request_channels(place, service_requests(program), program)
 
 
 def parse_request_channels(place: str, declared: Any, program: Program) -> list[RequestChannel]:
@@ -150,7 +158,7 @@ def _parse_entry(place: str, program: Program, request: str, declaration: Any) -
             )
     of_request = itemgetter(*(request_schema.index[name] for name in common))
     of_reply = itemgetter(*(reply_schema.index[name] for name in common))
-    return RequestChannel(request, reply, request_schema, text, of_request, of_reply, tuple(common))
+    return RequestChannel(request, reply, request_schema, text, of_request, of_reply, tuple(common), program.by_name[request].wording)
 
 
 def _channel_schema(place: str, program: Program, name: str) -> Schema:

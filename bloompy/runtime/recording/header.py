@@ -15,6 +15,7 @@ import attrs
 from bloompy.base.version import version
 from bloompy.language.ir.program import Program
 from bloompy.program import Bloom, machine_of
+from bloompy.program.services import service_requests
 from bloompy.program.start_params import unset_start_params
 from bloompy.runtime.recording.program_origin import Origin, own_origin
 from bloompy.runtime.recording.rule_sources import RecordedRuleText, sources_of
@@ -152,7 +153,8 @@ def _declared_attributes(program_class: type[Bloom]) -> dict[str, str]:
         value = getattr(program_class, f"__{name}__", None)
         if isinstance(value, str):
             declared[name] = value
-    requests = getattr(program_class, "__requests__", None)
-    if requests and isinstance(requests, Mapping):  # the node itself reports an invalid `__requests__`
-        declared["requests"] = json.dumps(dict(requests), skipkeys=True, default=repr)
+    own = getattr(program_class, "__requests__", None)
+    # The node itself reports an invalid `__requests__`.
+    if requests := {**(own if isinstance(own, Mapping) else {}), **service_requests(program_class.program_ir)}:
+        declared["requests"] = json.dumps(requests, skipkeys=True, default=repr)
     return declared

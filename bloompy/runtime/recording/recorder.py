@@ -106,6 +106,7 @@ class Recorder:
         # Two kinds of program always need the slow path of `ticked`. The fast path would miss the rows that `<=` inserts into tables.
         # It would also miss the rule counts that the stage `traced` adds to a tick's input.
         self._needs_slow_path = bool(self._derived_tables) or any(collection.counts for collection in collections)
+        self._may_refuse_calls = machine.refuse_call is not None  # A refusal becomes a part of its tick's input.
         self._notes: list[Note] = []  # the notes that the writer has not encoded yet
         self._held_from: int | None = None  # between `hold` and `release`, how many notes came before
         self._waiting_bytes = 0  # the size of the frames that `came_to_replica` has added to the notes with their rows
@@ -149,6 +150,8 @@ class Recorder:
             if self._writer.left_out:
                 self._notes.append((TICK, batch.step, start, end, self._cpu_s))
                 return
+            if self._may_refuse_calls:
+                batch = self._machine.with_refusal(batch)
             # Fast path: usually the only changes to tables are those that the previous tick left pending. They are in `tick.ahead`.
             moved = tick.ahead
             changes = None

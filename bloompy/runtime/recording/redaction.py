@@ -30,6 +30,7 @@ from bloompy.language.analysis.private_data_flow import EACH, PrivacyAnalysis, V
 from bloompy.lattices import GREATEST, LEAST, Bag, Map
 from bloompy.program import Bloom
 from bloompy.program.class_cache import cached_per_class
+from bloompy.program.services import offers_of, privacy_of_service
 from bloompy.runtime.recording.event_tuple_format import ENDED, FAILED, FRAME_RECEIVED, FRAME_SENT, TAG, TICK, Note
 from bloompy.runtime.recording.header import RecordingHeader
 from bloompy.runtime.recording.values import canonical_text
@@ -48,7 +49,17 @@ _SCALARS = (str, bytes, int, float, type(None))
 def redactor_for(cls: type[Bloom], transport: Any) -> Redactor | None:
     """Return the redactor for a node of this class with this transport, or None if the node has nothing to hide."""
     key_columns = getattr(cls, "__tls_keys__", ()) if getattr(transport, "tls", None) else ()
-    return Redactor(cls, getattr(transport, "secret", None), key_columns) if key_columns or has_private(cls.program_ir, cls) else None
+    return Redactor(cls, getattr(transport, "secret", None), key_columns) if key_columns or _has_private(cls) else None
+
+
+def _service_of(cls: type[Bloom]) -> type[Bloom] | None:
+    """Return the class itself if it is a service, or the service whose client it is."""
+    return cls if offers_of(cls) else getattr(cls, "__service__", None)
+
+
+def _has_private(cls: type[Bloom]) -> bool:
+    declaring = _service_of(cls) or cls
+    return has_private(declaring.program_ir, declaring)
 
 
 @cached_per_class
@@ -70,7 +81,12 @@ class Redactor:
         self._schemas = cls.program_ir.schemas
         self._rows = {name: ValueLocation() for name in self._schemas}
         self._parameters = defaultdict[str, ValueLocation](ValueLocation)
-        if has_private(cls.program_ir, cls):
+        self._service: Any = None  # the `ServicePrivacy` of a service with private values, or of its client
+        if _has_private(cls) and (service := _service_of(cls)) is not None:
+            self._service = privacy_of_service(service)
+            self._rows = {name: self._service.rows[name] for name in self._schemas}
+            self._parameters |= self._service.analysis.parameters
+        elif _has_private(cls):
             privacy = _privacy_of(cls)
             self._rows |= privacy.rows
             self._parameters |= privacy.parameters
@@ -103,7 +119,12 @@ class Redactor:
 
     def row(self, collection: str, row: Any) -> Any:
         """Return the row with its private values hashed."""
-        return row if collection in self._public else self._redact(row, self._rows.get(collection, _ALL_PRIVATE))
+        if collection in self._public:
+            return row
+        redacted = self._redact(row, self._rows.get(collection, _ALL_PRIVATE))
+        if self._service is not None and (readable := self._service.readable_part(collection, row, self._redact)) is not None:
+            return _tuple_like(redacted, (*redacted[:-1], readable))
+        return redacted
 
     def rows(self, collection: str, rows: Iterable[PlainRow]) -> Any:
         """Return a tuple of the rows with their private values hashed. For a public collection, return `rows` itself."""

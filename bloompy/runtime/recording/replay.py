@@ -100,8 +100,12 @@ class TickMismatch:
     missing_rows: Rows
 
 
-def compare_tick(recorded: TickRecord, replayed: Tick, tables: set[str]) -> TickMismatch | None:
-    """Compare the messages of a replayed tick, and its changes to `tables`, with the record. Return None if they are the same."""
+def compare_tick(recorded: TickRecord, replayed: Tick, tables: set[str], header: RecordingHeader) -> TickMismatch | None:
+    """Compare the messages of a replayed tick, and its changes to `tables`, with the record. Return None if they are the same.
+
+    If a service has private values, we leave out its records and responses. A replay packs hashes, whereas the recording has the hash of
+    the packed bytes.
+    """
     inserted = {name: rows for name, rows in replayed.inserted.items() if name in tables}
     deleted = {name: rows for name, rows in replayed.deleted.items() if name in tables}
     # A row that only the recorded tick deleted is an extra row in the replay, and a row that only the replay deleted is a missing row.
@@ -111,6 +115,8 @@ def compare_tick(recorded: TickRecord, replayed: Tick, tables: set[str]) -> Tick
     fewer = _group_by_collection(
         _difference(recorded.sent, replayed.sent), _difference(recorded.inserted, inserted), _difference(deleted, recorded.deleted)
     )
+    if "bloompy.response.data" in header.private:
+        more, fewer = ({name: rows for name, rows in side.items() if not name.startswith("bloompy.")} for side in (more, fewer))
     return TickMismatch(recorded, more, fewer) if more or fewer else None
 
 

@@ -23,6 +23,7 @@ from bloompy.runtime.services.exchanges import Exchanges
 from bloompy.runtime.services.protocol import ServedCollection, protocol_of
 from bloompy.runtime.services.remote_collections import RemoteCollection
 from bloompy.runtime.services.remote_operations import RemoteOperation, checked_timeout
+from bloompy.runtime.services.wording import worded_channels
 
 _PROMPT = Repeats(longest_pause_s=2.0, is_heartbeat=False)
 _WAITING_CALL = Repeats(longest_pause_s=1.5, is_heartbeat=True)
@@ -82,7 +83,7 @@ def client_class(service: type[Any]) -> type[Bloom]:
             repeats[name] = _WAITING_CALL
     body = {"__module__": __name__, "__service__": service, "__repeats__": repeats}
     cls: Any = types.new_class(f"{service.__name__}Client", (Bloom,), {}, lambda namespace: namespace.update(body))
-    cls.program_ir = evolve(cls.program_ir, collections=(*cls.program_ir.collections, *protocol.channels))
+    cls.program_ir = evolve(cls.program_ir, collections=(*cls.program_ir.collections, *worded_channels(service)))
     return cast(type[Bloom], cls)
 
 

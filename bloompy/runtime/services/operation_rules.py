@@ -30,7 +30,7 @@ def with_local_replies(program: Program, operations: Iterable[ServedOperation]) 
             # Only a key column can decide the partition of a table.
             all_key = schema_of([evolve(column, key=True) for column in waiting.schema.columns])
             generated.collections[waiting.name] = evolve(waiting, schema=all_key)
-            generated.add(name, f"self.{name}.waiting <+ self.{name}", {})
+            generated.add(name, f"self.{name}.waiting <+ self.{name}", {}, span=operation.declared.span)
     return generated.program
 
 

@@ -18,7 +18,8 @@ from bloompy.errors import NotPartitionable
 from bloompy.language.analysis.partitioning.plan import PartitionPlan
 from bloompy.language.analysis.rule_authors import READING
 from bloompy.language.analysis.stratification import stratifiable
-from bloompy.language.ir.nodes import Program
+from bloompy.language.ir.nodes import Collection, Program
+from bloompy.program.class_cache import cached_per_class
 from bloompy.runtime.services.collection_rules import serve_collection
 from bloompy.runtime.services.generated_rules import GeneratedRules
 from bloompy.runtime.services.operation_rules import needs_record, serve_operation, with_local_replies
@@ -26,6 +27,8 @@ from bloompy.runtime.services.protocol import OK, ServiceProtocol, protocol_of
 from bloompy.runtime.services.refusals import refusing_batch
 from bloompy.runtime.services.rules.call_records import CallRecords, WaitingCalls
 from bloompy.runtime.services.rules.watches import Watches
+from bloompy.runtime.services.wording import with_wordings, worded_channels
+from bloompy.schema import schema_of
 from bloompy.stages.pipeline import StageAdditions
 from bloompy.values.partition_hash import PartitionKey
 
@@ -48,7 +51,7 @@ def served_program(cls: type[Any], written: Program, apply_stages: Callable[[Pro
     if recorded:
         waits = any(operation.declared.waits for operation in protocol.operations.values())
         generated.include(WaitingCalls if waits else CallRecords, is_durable, is_delayed)
-    generated.collections |= {channel.name: channel for channel in protocol.channels}
+    generated.collections |= {channel.name: channel for channel in worded_channels(cls)}
     for name, operation in protocol.operations.items():
         serve_operation(generated, operation, name in recorded)
 
@@ -65,7 +68,22 @@ def served_program(cls: type[Any], written: Program, apply_stages: Callable[[Pro
         cls.__partition_plan__ = _with_request_keys(plan, protocol, program)
     added = cls._added or StageAdditions({}, {})
     cls._added = evolve(added, functions={**added.functions, **generated.functions})
-    return stratifiable(generated.program)
+    return evolve(with_wordings(cls, stratifiable(generated.program), program), unserved=partial(_as_analysed, cls))
+
+
+@cached_per_class
+def _as_analysed(cls: type[Any]) -> Program:
+    """Return a service as `check` and diagrams show it: an operation is an input, and its replies are an output."""
+    _ = cls.program_ir
+    program: Program = cls.__unserved__
+    replies = {f"{name}.reply" for name in protocol_of(cls).operations}
+    collections = (_as_output(collection) if collection.name in replies else collection for collection in program.collections)
+    return evolve(program, collections=tuple(collections))
+
+
+def _as_output(replies: Collection) -> Collection:
+    """Return replies as an output without a key. A call gets only its first reply, so those of different ticks never conflict."""
+    return evolve(replies, kind="output", schema=schema_of([evolve(column, key=True) for column in replies.schema.columns]))
 
 
 def refuser_of(cls: type[Any]) -> Callable[[TickBatch, BaseException], TickBatch | None]:

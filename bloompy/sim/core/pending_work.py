@@ -96,7 +96,11 @@ def _channels_text(sim: VirtualCluster, streams: list[_Stream]) -> str:
     for channel, _ in Counter(stream.channel for stream in streams).most_common(_MAX_NAMES):
         sources = dict.fromkeys(stream.source for stream in streams if stream.channel == channel and stream.source in sim.hosts)
         rules = [rule for source in sources for rule in _program_at(sim, source).rules if rule.head == channel]
-        texts.append(channel + _rules_text("sent", rules))
+        declared = (_program_at(sim, source).by_name.get(channel) for source in sources)
+        if any(collection is not None and collection.served for collection in declared):
+            texts.append("responses" if rules and channel.startswith("bloompy.") else f"requests for {channel.rpartition('.')[0]}")
+        else:
+            texts.append(channel + _rules_text("sent", rules))
     return " and ".join(texts)
 
 

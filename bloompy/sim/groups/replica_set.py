@@ -201,6 +201,7 @@ class ReplicaSetHost(SimHost):
             self._restart_with(led.deploy)
             batch = evolve(batch, events={**batch.events, **{name: tuple(rows) for name, rows in led.deploy.carried.items()}})
         tick = self.machine.run(batch)
+        batch = self.machine.with_refusal(batch)
         if not led.is_takeover:
             tables = tables_of(type(self.program))
             own_rows, leaders_rows = (result.changes_of(tables)[0] for result in (tick, led.tick))

@@ -20,7 +20,7 @@ def message_texts(sent: Event, rows: Rows, programs: Mapping[str, Program]) -> l
         declared = declaration_in(sent, name, programs)
         columns = declared.schema.names if declared else ()
         address = declared.schema.address if declared and declared.kind == "channel" else None
-        texts += [row_text(name, columns, row, without=address) for row in messages]
+        texts += [row_text(name, columns, row, without=address, wording=declared.wording if declared else None) for row in messages]
     return texts
 
 

@@ -24,18 +24,26 @@ def _row_texts(event: Event, programs: Mapping[str, Program]) -> Iterator[str]:
         return (declared.schema.names, declared.schema.key_indexes) if declared else ((), ())
 
     def texts(rows: Rows) -> Iterator[str]:
-        return (row_text(name, columns_and_key(name)[0], row, show=value_text) for name in rows for row in rows[name])
+        for name in rows:
+            declared = declaration_in(event, name, programs)
+            wording = declared.wording if declared else None
+            yield from (row_text(name, columns_and_key(name)[0], row, show=value_text, wording=wording) for row in rows[name])
+
+    def is_shown(name: str) -> bool:
+        """Return False for what only serves clients, and for what repeats one of their messages."""
+        declared = declaration_in(event, name, programs)
+        return declared is None or not (declared.served or declared.wording)
 
     yield from texts(event.rows)
     if event.tick is None or event.batch is None:
         return
-    for name, by_key in event.batch.changes.items():
+    for name in filter(is_shown, event.batch.changes):
         columns, key_indexes = columns_and_key(name)
-        for key, change in by_key.items():
+        for key, change in event.batch.changes[name].items():
             for operation, row in change.operations:
                 yield operation
                 yield key_text(name, columns, key_indexes, key) if row is None else row_text(name, columns, row, show=value_text)
     yield from texts(event.batch.events)
-    for name in {**event.tick.inserted, **event.tick.deleted}:
+    for name in filter(is_shown, {**event.tick.inserted, **event.tick.deleted}):
         changes = row_changes(name, *columns_and_key(name), event.tick.deleted.get(name, ()), event.tick.inserted.get(name, ()))
         yield from (change.text(value_text) for change in changes)

@@ -30,7 +30,7 @@ from bloompy.testing.histories.history import History
 from bloompy.testing.histories.linearizability import Linearizability, linearizable
 from bloompy.testing.histories.long_fork_checker import check_long_fork
 from bloompy.testing.histories.models import INCONSISTENT, Model
-from bloompy.testing.histories.operation import Event, Operation
+from bloompy.testing.histories.operation import Event, Operation, Raised
 from bloompy.testing.histories.queue_checker import check_queue
 from bloompy.testing.histories.recorder import Recorder
 from bloompy.testing.histories.result import HistoryViolation, Result, Violation
@@ -52,6 +52,7 @@ __all__ = [
     "Model",
     "Operation",
     "Recorder",
+    "Raised",
     "Result",
     "SequentialConsistency",
     "Timeline",

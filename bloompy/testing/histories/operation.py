@@ -39,6 +39,20 @@ def freeze(value: Any) -> Any:
 
 
 @frozen
+class Raised:
+    """The result of a call that a service has refused. It counts as "ok", because a refusal tells us something about the state.
+
+    Attributes:
+        name: the name of the exception's class, such as "NotHeld".
+    """
+
+    name: str
+
+    def __repr__(self) -> str:
+        return f"Raised({self.name!r})"
+
+
+@frozen
 class Event:
     """The beginning or the end of an operation.
 

@@ -167,12 +167,15 @@ def _arrows(story: DiagramModel, places: dict[int, tuple[int, bool]], moments: l
             moments.append(Moment(arrow.fate, "", story.moments[-1].time, tick=0))
             end = len(moments) - 1, False
         if end is not None:
-            yield _arrow(arrow, begin[0], end[0])
+            yield _arrow(story, arrow, begin[0], end[0])
 
 
-def _arrow(arrow: MessageArrow, begin: int, end: int) -> Arrow:
+def _arrow(story: DiagramModel, arrow: MessageArrow, begin: int, end: int) -> Arrow:
     """Convert an arrow of the model. `begin` and `end` are the positions of its two moments on the page."""
-    rows = [CollectionRow(channel, cells(row)) for channel, channel_rows in arrow.rows.items() for row in channel_rows]
+    rows = []
+    for channel, channel_rows in arrow.rows.items():
+        wording = story.wording(arrow, channel)
+        rows += [CollectionRow(channel, [], wording(row)) if wording else CollectionRow(channel, cells(row)) for row in channel_rows]
     return Arrow(
         start=begin,
         end=end,

@@ -12,11 +12,12 @@ from msgspec import Struct
 from bloompy.engine.provenance.page_json import PageFact, PageRule
 
 
-class CollectionRow(Struct):
-    """A row with its values as text, and the name of its collection."""
+class CollectionRow(Struct, omit_defaults=True):
+    """A row with its values as text, and the name of its collection. If it has a `label`, the page shows that instead."""
 
     collection: str
     row: list[str]
+    label: str = ""
 
 
 class Declaration(Struct, omit_defaults=True):

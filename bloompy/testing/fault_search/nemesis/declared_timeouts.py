@@ -61,7 +61,7 @@ def declared_timeouts(host: SimHost) -> list[Timeout]:
     program = host.machine.program
     parameters = environment_of(host).parameters
     declared: list[tuple[object, str, frozenset[str] | None]] = []
-    for collection in program.collections:
+    for collection in program.without_serving.collections:
         for length, word in ((collection.period, "period"), (collection.ttl_s, "ttl_s")):
             value = parameters.get(length.name) if isinstance(length, nodes.Parameter) else length
             if value is not None:

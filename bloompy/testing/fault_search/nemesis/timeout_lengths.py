@@ -19,6 +19,7 @@ from bloompy.base.human_readable_text import counted
 from bloompy.base.user_code.bytecode import literals_of
 from bloompy.engine.rows.tick_types import Environment
 from bloompy.language.analysis.dependencies import expressions
+from bloompy.language.analysis.rule_authors import is_served
 from bloompy.language.ir import nodes
 from bloompy.language.ir.walk import parts, walk
 from bloompy.sim.node_host import SimHost
@@ -149,7 +150,7 @@ class _TimeFlow:
         self._totals_s = totals_s
         self._program = program
         self._environment = environment
-        self._rules = [(rule, *_clauses_and_tests(rule)) for rule in program.rules if rule.kind != "invariant"]
+        self._rules = [(rule, *_clauses_and_tests(rule)) for rule in program.rules if rule.kind != "invariant" and not is_served(rule)]
         self._columns = columns
         self.paces_s: defaultdict[str, frozenset[float]] = defaultdict(frozenset)  # How often time puts a row into each collection.
         self._variables: dict[str, _Origins] = {}  # Those of the rule that is being read.

@@ -29,14 +29,21 @@ def assumption_sentence(space: StateSpace) -> str:
 
 def merged_messages(space: StateSpace) -> str:
     """Return the names of the channels whose copies the search has merged, as in "ask or reply". Return "" if there are none."""
-    return listed(sorted(space.model.merged), "or") if space.model.merged else ""
+    return listed(_merged_names(space), "or") if space.model.merged else ""
+
+
+def _merged_names(space: StateSpace) -> list[str]:
+    """Return the names of the merged channels. Those of a service count as "request" and "response"."""
+    served = {channel.name for automaton in space.automata for channel in automaton.program.collections if channel.served}
+    names = space.model.merged - served
+    return sorted({*names, *("response" if name == "bloompy.response" else "request" for name in space.model.merged & served)})
 
 
 def merging_phrase(space: StateSpace) -> str:
     """Return a phrase that says what a complete search with merged copies proves, or "" if it has merged none."""
     if not space.model.merged:
         return ""
-    phrase = f"copies of {listed(sorted(space.model.merged))} pile up without end, so the search merged them"
+    phrase = f"copies of {listed(_merged_names(space))} pile up without end, so the search merged them"
     safety = "invariants and safety properties hold for any number of copies"
     if goals := [prop.title for prop in space.model.properties if prop.kind in LIVENESS_KINDS]:
         verb = "was" if len(goals) == 1 else "were"

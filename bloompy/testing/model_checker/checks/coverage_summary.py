@@ -7,7 +7,9 @@ from collections.abc import Iterator
 from bloompy.base.human_readable_text import counted, listed, short_place
 from bloompy.engine.rows.rule_tally import is_listed
 from bloompy.language.analysis.repeated_statements import round_remarks
+from bloompy.language.analysis.rule_authors import is_served
 from bloompy.testing.model_checker.checks.late_timeouts import expired_tables
+from bloompy.testing.model_checker.description.deadlines import WAITERS
 from bloompy.testing.model_checker.description.stimuli import ExternalInput
 from bloompy.testing.model_checker.semantics.node_automaton import NodeAutomaton
 from bloompy.testing.model_checker.semantics.state import CRASHES, DUPLICATION, LOSS
@@ -55,7 +57,7 @@ def count_properties(space: StateSpace) -> int:
 def count_invariants(space: StateSpace) -> int:
     """Return the number of invariants in the classes of the model, including cluster invariants."""
     programs = [*(automaton.program for automaton in space.automata), *space.model.clusters()]
-    return len({rule.label for program in programs for rule in program.rules if rule.kind == "invariant"})
+    return len({rule.label for program in programs for rule in program.rules if rule.kind == "invariant" and not is_served(rule)})
 
 
 def unused_inputs(space: StateSpace) -> list[str]:
@@ -88,8 +90,11 @@ def _taken_stimuli(automaton: NodeAutomaton) -> set[int]:
 
 def _channel_usage(space: StateSpace) -> dict[str, bool]:
     """Return whether each channel carried a row, either from a node or as an input of the model."""
+    served = {channel.name for automaton in space.automata for channel in automaton.program.collections if channel.served}
     return {
-        name: any(name in automaton.router.receivers or name in automaton.staged for automaton in space.automata) for name in space.channels
+        name: any(name in automaton.router.receivers or name in automaton.staged for automaton in space.automata)
+        for name in space.channels
+        if name not in served
     }
 
 
@@ -129,7 +134,7 @@ def unexpired_phrases(space: StateSpace) -> Iterator[str]:
     unexpired = []
     for automaton in space.automata:
         expired = expired_tables(automaton.local_states)
-        unexpired += [f"{automaton.address}.{table}" for table in lifetimes_s(automaton.instance) if table not in expired]
+        unexpired += [f"{automaton.address}.{table}" for table in lifetimes_s(automaton.instance) if table not in {*expired, WAITERS}]
     if unexpired:
         yield f"no row expired in {', '.join(unexpired)}"
 

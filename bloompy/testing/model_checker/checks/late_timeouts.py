@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.testing.model_checker.checks.unmodeled_features import used_timers
+from bloompy.testing.model_checker.description.deadlines import WAITERS
 from bloompy.testing.model_checker.description.time_terms import Place
 from bloompy.testing.model_checker.semantics.aged_times import earlier_times
 from bloompy.testing.model_checker.semantics.local_state import LocalState
@@ -38,7 +39,7 @@ def late_timeouts(automaton: NodeAutomaton, timing: Timing, states: Sequence[Loc
     expired = expired_tables(states)
     for table, seconds in lifetimes_s(automaton.instance).items():
         is_late = timing.nearest_steps(seconds) > timing.until or (reach_horizon and table not in expired)
-        if is_late and any(local.rows.get(table) for local in states):
+        if is_late and table != WAITERS and any(local.rows.get(table) for local in states):
             names.append(table)
     # Rules mostly notice a deadline when a timer fires.
     last_look = max((timing.until - timing.until % period for period in periods.values() if period <= timing.until), default=timing.until)

@@ -13,7 +13,9 @@ from attrs import frozen
 
 from bloompy.language.analysis.dependencies import references
 from bloompy.language.analysis.transient_collections import reads
+from bloompy.testing.model_checker.description.deadlines import WAITERS
 from bloompy.testing.model_checker.description.stimuli import TimerFiring
+from bloompy.testing.model_checker.semantics.arrival_order import keeps_arrival_order
 from bloompy.testing.model_checker.semantics.node_automaton import NodeAutomaton
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 from bloompy.testing.model_checker.semantics.timing import NUMBER_COLUMN, TIME_COLUMN, lifetimes_s, timer_columns
@@ -88,6 +90,13 @@ def _unmodeled_time(space: StateSpace) -> Iterator[UnmodeledFeature]:
             yield UnmodeledFeature(
                 name, f"{phrase}: {', '.join(names)}", f"add {timeouts_call(space)}", "", is_doubtful, stops_timeouts=True
             )
+    services = [automaton for automaton in automata if WAITERS in automaton.program.by_name]
+    if patient := [automaton.address for automaton in services if WAITERS not in automaton.timeouts.chosen]:
+        summary = f"waiting calls that never lapse: {', '.join(patient)}"
+        yield UnmodeledFeature("no expiry", summary, "add model.timeouts()", "callers that pause while they wait", is_doubtful=False)
+    if tied := [automaton.address for automaton in services if not keeps_arrival_order(automaton.program)]:
+        summary = f"waiting calls that all arrive at the same time: {', '.join(tied)}"
+        yield UnmodeledFeature("no clock", summary, GIVE_UNTIL, "the order of waiting calls")
     readers = [automaton for automaton in automata if clock_behaviour(automaton)]
     if unserved := [automaton for automaton in readers if timeless_conditions(automaton) or not automaton.timeouts.clock_use.columns]:
         clocks = ", ".join(f"{automaton.address} ({clock_behaviour(automaton)})" for automaton in unserved)
@@ -124,7 +133,7 @@ def _idle_timers(automaton: NodeAutomaton) -> list[str]:
 
 
 def _idle_soft_tables(automaton: NodeAutomaton) -> list[str]:
-    return [table for table in lifetimes_s(automaton.instance) if table not in automaton.timeouts.chosen]
+    return [table for table in lifetimes_s(automaton.instance) if table not in automaton.timeouts.chosen and table != WAITERS]
 
 
 def _idle_deadlines(automaton: NodeAutomaton) -> list[str]:
@@ -153,9 +162,11 @@ def limited_timers(space: StateSpace) -> dict[str, int]:
 
 
 def used_timers(automaton: NodeAutomaton) -> list[str]:
-    """Return the names of the timers that rules read. Leave out the timers that a param switches off."""
+    """Return the names of the timers that rules read. Leave out those that a param switches off, and that of a service's client."""
     read_names = _read_names(automaton)
-    return [timer for timer in automaton.instance.timetable.periods() if timer in read_names]
+    return [
+        timer for timer in automaton.instance.timetable.periods() if timer in read_names and not automaton.program.by_name[timer].served
+    ]
 
 
 def _read_names(automaton: NodeAutomaton) -> set[str]:
@@ -167,7 +178,7 @@ def _read_names(automaton: NodeAutomaton) -> set[str]:
 def clock_behaviour(automaton: NodeAutomaton) -> str:
     """Return a phrase for how the clock of a node behaves in the model. Return "" if the rules of the node do not read the time."""
     firings = [stimulus for stimulus in automaton.inputs if type(stimulus) is TimerFiring]
-    reads_time = reads(automaton.program, "now")
+    reads_time = reads(automaton.program.without_serving, "now")
     for firing in firings:
         columns = timer_columns(automaton.program, firing.collection)
         # A timer without a limit always has the firing number 1, so rules that count its firings see no time pass.

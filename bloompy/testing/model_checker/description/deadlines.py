@@ -17,15 +17,25 @@ from bloompy.base.human_readable_text import NOW_S
 from bloompy.base.memo_dict import Memo
 from bloompy.engine.machine import Machine
 from bloompy.language.analysis.dependencies import references
+from bloompy.language.analysis.rule_authors import is_served
 from bloompy.language.analysis.timer_reads import timer_columns_read
 from bloompy.language.analysis.transient_collections import reads
-from bloompy.language.ir.nodes import Scan
+from bloompy.language.ir.nodes import Collection as Declared
+from bloompy.language.ir.nodes import Program, Scan
 from bloompy.testing.model_checker.description.stimuli import FiringCycle
 from bloompy.testing.model_checker.description.symbolic_python import REMAINDER, Comparison, Relation
 from bloompy.testing.model_checker.description.symbolic_rules import LASTING_KINDS, RuleSummary, SymbolicRules
 from bloompy.testing.model_checker.description.time_terms import CLOCK, ONE, PACKED, Place, Sum, Symbol, item_of, leaves, sums
 
+WAITERS = "bloompy.waiter"
+"""The soft table of a service with the calls whose callers still wait. Rules notice when a row expires, since its call stops waiting."""
+
 _MAX_PATH = 5
+
+
+def soft_tables(program: Program) -> list[Declared]:
+    """Return the tables whose rows can expire in a model. Of those that serve clients, only `WAITERS` can, because nobody watches."""
+    return [table for table in program.collections if table.ttl_s is not None and (not table.served or table.name == WAITERS)]
 
 
 class Limit(NamedTuple):
@@ -101,7 +111,7 @@ class ClockUse:
 
 def clock_use(instance: Machine) -> ClockUse:
     """Return how the rules of an instance use the time."""
-    program = instance.program
+    program = instance.program.without_serving
     has_timer = any(collection.kind == "periodic" for collection in program.collections)
     reads_timer = has_timer and any(timer_columns_read(program, rule) for rule in program.rules)
     if not reads_timer and not reads(program, "now"):
@@ -130,7 +140,9 @@ class _Analysis:
     def __init__(self, instance: Machine, counters: Collection[str]) -> None:
         self.counters: set[str] = set()
         self._declared = instance.program.by_name
-        self._summaries = [*map(SymbolicRules(instance, counters).summary, instance.program.rules)]
+        # The rules that serve clients keep records for a long time, which no model reaches.
+        rules = (rule for rule in instance.program.rules if not is_served(rule))
+        self._summaries = [*map(SymbolicRules(instance, counters).summary, rules)]
         self._writers: defaultdict[str, list[RuleSummary]] = defaultdict(list)
         for summary in self._summaries:
             if summary.rule.head and summary.rule.operator != "<-" and self._declared[summary.rule.head].kind in LASTING_KINDS:

@@ -332,4 +332,6 @@ class _TraceBuilder:
 
 def _operation_text(operation: ClientOperation) -> str:
     """Return the function and the argument of an operation, such as "write 1"."""
+    if operation.text:
+        return operation.text
     return operation.function if operation.argument is None else f"{operation.function} {shown(operation.argument)}"

@@ -11,8 +11,10 @@ from bloompy.base.markup.value_format import one_line
 from bloompy.base.notebook_cells import print_overview
 from bloompy.base.plain_text import fitted_to_stdout
 from bloompy.language.ir.nodes import Program
+from bloompy.language.ir.program import Wording
 from bloompy.runtime.recording.trace_events import shown
 from bloompy.testing.model_checker.checks.state_reader import StateReader
+from bloompy.testing.model_checker.description.message_numbering import ModelMessage
 from bloompy.testing.model_checker.description.view import View
 from bloompy.testing.model_checker.semantics.local_state import LocalState
 from bloompy.testing.model_checker.semantics.state import State
@@ -71,13 +73,19 @@ def state_texts(space: StateSpace, state: State) -> Iterator[tuple[str, list[str
         yield _node_label(automaton.address, local), texts or ["no rows"]
     by_channel: dict[str, Counter[str]] = {}
     for message in StateReader(space).messages_in_flight(state):
-        text = row_text(message.channel, getattr(message.shown, "_fields", ()), message.row)
+        text = row_text(message.channel, getattr(message.shown, "_fields", ()), message.row, wording=wording_of(space, message))
         by_channel.setdefault(message.channel, Counter())[text] += 1
     messages: list[str] = []
     for channel, copies in sorted(by_channel.items()):
         messages += _abridged([text if count == 1 else f"{count} × {text}" for text, count in sorted(copies.items())], channel)
     if messages:
         yield _network_label(space), messages
+
+
+def wording_of(space: StateSpace, message: ModelMessage) -> Wording | None:
+    """Return the wording of a message's channel at its receiver, if it has one."""
+    declared = space.automata[message.node].program.by_name.get(message.channel) if message.node < space.node_count else None
+    return None if declared is None else declared.wording
 
 
 def _shown_names(space: StateSpace, program: Program, local: LocalState) -> list[str]:

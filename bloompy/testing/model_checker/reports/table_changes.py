@@ -33,7 +33,7 @@ class TableChanges:
         immediate = []
         pending = []
         for table in self._space.automata[node].program.collections:
-            if table.kind == "table":
+            if table.kind == "table" and not table.served:
                 name, key_of = table.name, table.schema.key_of
                 known = old.program_state.settled_rows(name, key_of) if node in self._described else old.rows[name]
                 immediate.append(_changes_text(table, known, new.rows[name]))

@@ -19,6 +19,7 @@ from bloompy.testing.model_checker.checks.cut_broadcasts import cut_broadcast_we
 from bloompy.testing.model_checker.checks.refused_values import refused_values
 from bloompy.testing.model_checker.checks.state_reader import StateReader
 from bloompy.testing.model_checker.checks.unmodeled_features import GIVE_UNTIL, unmodeled_features, used_timers
+from bloompy.testing.model_checker.description.deadlines import WAITERS
 from bloompy.testing.model_checker.description.model import CHANNEL_ORDER, SHORT_HORIZON, STATEFUL_PREDICATE
 from bloompy.testing.model_checker.description.properties import LIVENESS_KINDS, Property, beginning
 from bloompy.testing.model_checker.search.breadth_first import BreadthFirstSearch
@@ -170,7 +171,7 @@ def _horizon_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:
         periods_s = automaton.instance.timetable.periods()
         durations_s |= {f"the timer {automaton.address}.{timer} can fire": periods_s[timer] for timer in used_timers(automaton)}
         lifetimes = lifetimes_s(automaton.instance).items()
-        durations_s |= {f"a row of {automaton.address}.{table} can expire": seconds for table, seconds in lifetimes}
+        durations_s |= {f"a row of {automaton.address}.{table} can expire": seconds for table, seconds in lifetimes if table != WAITERS}
     if too_long := {event: seconds for event, seconds in durations_s.items() if timing.nearest_steps(seconds) > timing.until}:
         message = f"time ends at {timing.seconds(timing.until):g} s, before {' or '.join(too_long)}"
         yield SHORT_HORIZON, message, f"raise until_s to at least {max(too_long.values()):g}"

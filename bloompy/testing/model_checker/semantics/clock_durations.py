@@ -41,7 +41,7 @@ def durations_beside_clock(machine: Machine) -> dict[str, float]:
     """Return the durations in seconds that a node's rules may compare with its clock, each under a text that says what it is."""
     parameters = machine.environment.parameters
     durations_s = {f"{name}={value:g}": value for name, value in parameters.items() if name.endswith("_s") and _is_number(value)}
-    for rule in machine.program.rules:
+    for rule in machine.program.without_serving.rules:
         for expression in _expressions_with_clock(rule):
             for source, seconds in _Expression(expression, rule, machine).durations():
                 text = ast.unparse(source)

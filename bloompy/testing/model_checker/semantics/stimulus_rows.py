@@ -10,6 +10,7 @@ from bloompy.runtime.transports.value_forms import form_of
 from bloompy.testing.model_checker.description.message_numbering import Undeliverable
 from bloompy.testing.model_checker.description.network_models import NetworkModel
 from bloompy.testing.model_checker.description.stimuli import ClientOperation, ExternalInput, Stimuli, TimerFiring
+from bloompy.testing.model_checker.semantics.arrival_order import arrival_time, keeps_arrival_order
 from bloompy.testing.model_checker.semantics.client_operations import ClientProgress
 from bloompy.testing.model_checker.semantics.local_state import Event, LocalState
 from bloompy.testing.model_checker.semantics.message_routing import AddressBook
@@ -29,6 +30,7 @@ class StimulusRows:
         self._node = node
         self._messages = address_book.messages
         self._network = network
+        self._keeps_arrival_order = keeps_arrival_order(node.program)
         self._batches_by_stimuli: dict[Stimuli, TickBatch] = {}
         self._forms_by_stimulus: Memo[int, dict[Hashable, Hashable]] = Memo(self._forms_of_values)
 
@@ -49,6 +51,8 @@ class StimulusRows:
         for no in stimuli:
             if no < 0 and type(timer := self._node.inputs[-1 - no]) is TimerFiring:
                 events[timer.collection] = (self._node.limits.timer_row(local.left, timer, local.time, now),)
+        if self._keeps_arrival_order:
+            now = arrival_time(self._node.program, local.program_state, now)
         return TickBatch(step, now, draw, without_timers.changes, events)
 
     def _batch_without_timers(self, stimuli: Stimuli) -> TickBatch:

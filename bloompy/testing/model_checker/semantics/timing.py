@@ -18,6 +18,7 @@ from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.analysis.transient_collections import reads
 from bloompy.language.ir.nodes import Exists, Field, Get, Lookup, Member, Program, RowVariable, Scan
 from bloompy.program import machine_of
+from bloompy.testing.model_checker.description.deadlines import WAITERS, soft_tables
 from bloompy.testing.model_checker.description.model import ModelDescription
 
 MAX_TIME_STEPS = 100_000
@@ -125,15 +126,15 @@ def _exact(seconds: float) -> Fraction:
 def lifetimes_s(machine: Machine) -> dict[str, float]:
     """Return the `ttl_s` of each table whose rows expire, by the name of the table."""
     parameters = machine.environment.parameters
-    lifetimes = {table.name: lifetime_of(table, parameters) for table in machine.program.collections if table.ttl_s is not None}
+    lifetimes = {table.name: lifetime_of(table, parameters) for table in soft_tables(machine.program)}
     return {name: seconds for name, seconds in lifetimes.items() if seconds < math.inf}
 
 
 def reads_clock(machine: Machine) -> bool:
     """Return whether a rule of a node reads `self.now`, or the time of a timer."""
-    return reads(machine.program, "now") or any(
-        TIME_COLUMN in timer_columns(machine.program, timer) for timer in machine.timetable.periods()
-    )
+    # The order of waiting calls depends on the times in their ids.
+    program = machine.program if WAITERS in machine.program.by_name else machine.program.without_serving
+    return reads(program, "now") or any(TIME_COLUMN in timer_columns(machine.program, timer) for timer in machine.timetable.periods())
 
 
 def timer_columns(program: Program, timer: str) -> set[int]:

@@ -134,12 +134,12 @@ function arrowTooltip(arrow) {
 
 /** Return the label of an arrow: its first row, and the number of further rows. A long row loses its names, and then its values. */
 function arrowLabelText(arrow, columnWidth) {
-  const [{ collection, row }] = arrow.rows;
+  const [{ collection, row, label }] = arrow.rows;
   const furtherRows = arrow.rows.length - 1 + (arrow.omitted_rows || 0);
   const suffix = furtherRows ? ` +${furtherRows}` : "";
-  const texts = [messageText(arrow.rows[0], arrow), rowText(collection, row, [], arrow.receiver)];
+  const texts = [messageText(arrow.rows[0], arrow), label?.split(/[(:]/)[0] ?? rowText(collection, row, [], arrow.receiver)];
   const fits = (text) => (text + suffix).length <= (columnWidth - 34) / LETTER_WIDTH;
-  return (texts.find(fits) ?? withoutModule(collection)) + suffix;
+  return (texts.find(fits) ?? label?.split(/[( ]/)[0] ?? withoutModule(collection)) + suffix;
 }
 
 /** Return the places to try for the label of a curve, best first. A place is `{x, isBelow}`. */

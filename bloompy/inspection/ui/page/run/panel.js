@@ -39,7 +39,7 @@ function nodeHeader(moment) {
 
 /** Create the top of the panel for a message that did not arrive, with its fate and its buttons. */
 function messageHeader(arrow, moment) {
-  const channel = arrow.rows.length ? withoutModule(arrow.rows[0].collection) : "a message";
+  const channel = arrow.rows.length ? (arrow.rows[0].label ?? withoutModule(arrow.rows[0].collection)) : "a message";
   const fate = moment.kind === "under way" ? "in flight" : moment.kind;
   const state = `${arrow.sender} → ${arrow.receiver}, ${fate} at ${formatTime(moment.time)}`;
   return panelHeader(channel, state, originalRun.controls ? messageControls(arrow) : messageForkButton(arrow));
@@ -47,12 +47,13 @@ function messageHeader(arrow, moment) {
 
 /** Create a table for each collection among some rows. `nodes` may declare the collections, and `note` stands beside their names. */
 function tablesByCollection(note, nodes, rows, total = rows.length) {
-  const tables = [...new Set(rows.map(({ collection }) => collection))].map((name) => {
+  const labelled = rows.filter(({ label }) => label).map(({ label }) => codeBlock(label));
+  const tables = [...new Set(rows.filter(({ label }) => !label).map(({ collection }) => collection))].map((name) => {
     const { columns, comment } = declarationOf(name, ...nodes);
     const tableRows = rows.filter(({ collection }) => collection === name).map(({ row }) => ({ cells: row }));
     return rowTable(name, columns, tableRows, { note, comment });
   });
-  return [tables, total > rows.length && dimParagraph(`and ${counted(total - rows.length, "more row")}`)];
+  return [labelled, tables, total > rows.length && dimParagraph(`and ${counted(total - rows.length, "more row")}`)];
 }
 
 /** Show the rows of a message that did not arrive, and the rows that it would have added. End with a heading for the node's tables. */

@@ -67,8 +67,8 @@ function commentLines(collections, ...nodes) {
 }
 
 /** Format one of the rows of an arrow, without the address of its receiver. */
-function messageText({ collection, row }, { sender, receiver }) {
-  return rowText(collection, row, declarationOf(collection, sender, receiver).columns, receiver);
+function messageText({ collection, row, label }, { sender, receiver }) {
+  return label ?? rowText(collection, row, declarationOf(collection, sender, receiver).columns, receiver);
 }
 
 /** Return whether two rows of a collection with this declaration have the same key. */
