@@ -28,6 +28,7 @@ COMPARISONS: dict[str, list[str]] = {
 GUARDS = [
     "instructions",
     "guarded_writes",
+    "service_calls",
     "subclassed_store",
     "subclassed_namenode",
     "large_cluster",

@@ -8,7 +8,6 @@ figure is the median ratio of these rounds.
 
 from __future__ import annotations
 
-import argparse
 import asyncio
 import statistics
 import tempfile
@@ -19,6 +18,8 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
+from benchmarks.figures import Figure
+from benchmarks.measure import command_parser, run_figures
 from bloompy import Bloom, Node, channel, connect, operation, row, rule, table
 from bloompy.commands.serving.launchers import free_addresses
 from bloompy_paxos import replicated
@@ -119,24 +120,19 @@ async def ratios(measured: Any, baseline: Any, kinds: tuple[str, ...], calls: in
         return results
 
 
-async def figures(calls: int, rounds: int, watchers: int) -> dict[str, float]:
-    """Return all ratios by their descriptions."""
-    results = {}
+async def _figures(calls: int, rounds: int, watchers: int) -> list[Figure]:
+    results = []
     for replicas, place in ((1, "a node"), (3, "three replicas")):
         compared = await ratios(with_operations(replicas), with_channels(replicas), ("write", "read"), calls, rounds)
-        results |= {f"a {kind} on {place} ÷ channels": ratio for kind, ratio in compared.items()}
+        results += [Figure(f"a {kind} on {place} ÷ channels", ratio, "×", limit=1.4) for kind, ratio in compared.items()]
         watched = await ratios(with_operations(replicas, watchers), with_operations(replicas), ("write",), calls, rounds)
-        results[f"a write on {place} with {watchers:,} watchers of other keys ÷ none"] = watched["write"]
+        results.append(Figure(f"a write on {place} with {watchers:,} watchers of other keys ÷ none", watched["write"], "×", limit=1.5))
     return results
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--small", action="store_true", help="only check that the benchmark runs")
-    sizes = (5, 1, 5) if parser.parse_args().small else (100, 15, 1_000)
-    for description, ratio in asyncio.run(figures(*sizes)).items():
-        print(f"{description}: {ratio:.2f}")
+def figures(small: bool = False) -> list[Figure]:
+    return asyncio.run(_figures(5, 1, 5) if small else _figures(100, 25, 1_000))
 
 
 if __name__ == "__main__":
-    main()
+    run_figures(figures, command_parser(__doc__).parse_args())

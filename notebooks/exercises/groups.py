@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from bloompy import Bloom
-from bloompy.errors import CallTimeout
+from bloompy import connect
 from bloompy.sim import Simulation
 from bloompy.stages import partitioned
 from bloompy_paxos import replicated
@@ -13,13 +12,13 @@ from exercises.checking import exercise
 
 
 @exercise
-def check_counts(program: type[Bloom]) -> None:
+def check_counts(program: type[Any]) -> None:
     """Check that a partitioned office counts each owner's seats for each show."""
     sim = Simulation()
     office = sim.add(partitioned(program, by="book.show"), "office")
-    sim.add(program, "client")
+    client = connect(program, "office", sim=sim).start()
     for booking in ("Hamlet", 1, "ann"), ("Hamlet", 2, "ann"), ("Hamlet", 3, "bob"), ("Tosca", 1, "ann"):
-        _call(sim, "book", booking, reply="answer")
+        client.book(*booking)
     sim.run(for_s=0.1)
     found = sorted((row.show, row.owner, row.seats) for row in office.bought)
     assert found == [("Hamlet", "ann", 2), ("Hamlet", "bob", 1), ("Tosca", "ann", 1)], (
@@ -28,36 +27,25 @@ def check_counts(program: type[Bloom]) -> None:
 
 
 @exercise
-def check_cancelling(program: type[Bloom]) -> None:
+def check_cancelling(program: type[Any]) -> None:
     """Check that only the owner can give a seat back, and that a new leader sells it again."""
     sim = Simulation()
     office = sim.add(replicated(program), "office")
-    sim.add(program, "client")
+    client = connect(program, "office", sim=sim).start()
 
     def book(seat: int, buyer: str, show: str = "Hamlet") -> Any:
-        return _call(sim, "book", (show, seat, buyer), reply="answer").owner
+        return client.book(show, seat, buyer)
 
     def cancel(seat: int, buyer: str) -> Any:
-        return _call(sim, "cancel", ("Hamlet", seat, buyer), reply="cancelled").ok
+        return client.cancel("Hamlet", seat, buyer)
 
     book(7, "ann")
     book(8, "ann")
     book(7, "ann", "Tosca")
-    assert not cancel(7, "bob"), "When Bob cancels Ann's seat, the office must reply with ok=False."
+    assert not cancel(7, "bob"), "When Bob cancels Ann's seat, the office must return False."
     assert book(7, "bob") == "ann", "When Bob cancels Ann's seat, she must keep it. But Bob could book it afterwards."
-    assert not cancel(9, "ann"), "When Ann cancels a seat that was never sold, the office must reply with ok=False."
-    assert cancel(7, "ann"), "When Ann cancels her own seat, the office must reply with ok=True."
+    assert not cancel(9, "ann"), "When Ann cancels a seat that was never sold, the office must return False."
+    assert cancel(7, "ann"), "When Ann cancels her own seat, the office must return True."
     office.leader.crash()
     assert book(7, "bob") == "bob", "Ann has cancelled her seat, but Bob cannot book it. Is it still in `sold`?"
     assert book(8, "bob") == book(7, "bob", "Tosca") == "ann", "Ann has cancelled one seat, but has lost another one too."
-
-
-def _call(sim: Simulation, channel: str, request: tuple[str, int, str], reply: str) -> Any:
-    """Send a request to the office, and return its reply."""
-    answer = sim["client"].call(channel, ("office", "client", *request), reply=reply)
-    sim.run_until(answer.done)
-    try:
-        return answer.result()
-    except CallTimeout as error:
-        error.add_note(f"The check sent {channel}{request}. Each request needs a row in `{reply}`, even if its seat is not in `sold`.")
-        raise

@@ -1,4 +1,5 @@
 """What the body of an operation means, on programs that are ticked by hand."""
+# ruff: noqa: RET503  # Some operations end without a `return` on purpose.
 
 import enum
 from dataclasses import dataclass
@@ -151,7 +152,7 @@ class Classifier(Bloom):
     numbers = table("value: int")
 
     @operation
-    def classify(self, n: int) -> int | None:  # noqa: RET503  # It ends without a `return` on purpose.
+    def classify(self, n: int) -> int | None:
         if n == 0:
             raise ZeroDivisionError("zero")
         if 12 // n > 5:
@@ -217,7 +218,7 @@ class Odd(Bloom):
     note = channel("@to, text")
 
     @operation
-    def forgetful(self, n: int) -> int:  # noqa: RET503
+    def forgetful(self, n: int) -> int:
         if n:
             return n
 

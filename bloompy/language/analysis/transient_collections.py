@@ -11,7 +11,7 @@ from collections.abc import Collection as Names
 
 from bloompy.errors import IllegalOperator
 from bloompy.language.analysis.dependencies import expressions, reads_tick, references
-from bloompy.language.ir.nodes import Aggregate, Program, Rule, TickValue
+from bloompy.language.ir.nodes import Aggregate, Program, Rule, Scan, TickValue
 from bloompy.language.ir.walk import walk
 
 EVENTS = frozenset({"input", "channel", "loopback", "periodic", "expired", "stdio"})
@@ -102,6 +102,13 @@ def _needs(rule: Rule, program: Program, transient_names: Names[str]) -> set[str
     return {read.collection for read in rule_reads if read.collection in transient_names}
 
 
+def _answers_its_call(rule: Rule, program: Program) -> bool:
+    """Return whether each binding of a rule has a waiting call that the same tick answers. The binding then lasts for only that tick."""
+    waiting = [clause.collection for clause in rule.query.body if isinstance(clause, Scan) and clause.collection.endswith(".waiting")]
+    replies = {f"{name.removesuffix('.waiting')}.reply" for name in waiting}
+    return any(other.head in replies and other.query.body == rule.query.body for other in program.rules)
+
+
 def check_soft(program: Program) -> None:
     """Check the rules that fill soft tables, whose rows expire unless a rule refreshes them.
 
@@ -116,7 +123,7 @@ def check_soft(program: Program) -> None:
     transient_names = transient(program)
     persistent_names = _persistent_collections(program, transient_names)
     for rule in rules:
-        if derives_persistent_rows(rule, program, transient_names, persistent_names):
+        if derives_persistent_rows(rule, program, transient_names, persistent_names) and not _answers_its_call(rule, program):
             message = f"{rule.head} is a soft table, but this rule derives persistent rows, so it is unclear when they should expire"
             raise IllegalOperator(message, rule.span, hint="join with a timer or a message, as in `for b in self.beat`")
         if any(isinstance(node, Aggregate) for i in soft[rule.head].key_indexes for node in walk(rule.query.head[i])):

@@ -42,17 +42,12 @@ from exercises.groups import check_cancelling
 
 
 class Cancelling(Office):
-    cancel = channel("@office, client, show, seat, buyer")
-    cancelled = channel("@client, show, seat, buyer -> ok")
-
-    @rule
-    def take_back(self):
-        for c in self.cancel:
-            if (c.show, c.seat) in self.sold and self.sold[c.show, c.seat].owner == c.buyer:
-                self.sold <- self.sold[c.show, c.seat]
-                self.cancelled <~ row(c, ok=True)
-            else:
-                self.cancelled <~ row(c, ok=False)
+    @operation
+    def cancel(self, show: str, seat: int, buyer: str) -> bool:
+        if self.sold(show=show, seat=seat, owner=buyer):
+            self.sold <- (show, seat)
+            return True
+        return False
 
 
 check_cancelling(Cancelling)
@@ -62,17 +57,12 @@ from exercises.groups import check_cancelling
 
 
 class Cancelling(Office):
-    cancel = channel("@office, client, show, seat, buyer")
-    cancelled = channel("@client, show, seat, buyer -> ok")
-
-    @rule
-    def take_back(self):
-        for c in self.cancel:
-            if (c.show, c.seat) in self.sold:
-                self.sold <- self.sold[c.show, c.seat]
-                self.cancelled <~ row(c, ok=True)
-            else:
-                self.cancelled <~ row(c, ok=False)
+    @operation
+    def cancel(self, show: str, seat: int, buyer: str) -> bool:
+        if (show, seat) in self.sold:
+            self.sold <- (show, seat)
+            return True
+        return False
 
 
 check_cancelling(Cancelling)
