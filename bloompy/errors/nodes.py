@@ -280,17 +280,6 @@ class Refused(BloomError):
 
     The error has the text of that exception, and is also an instance of its class, if the service's own module or Python defines it.
     You can therefore catch either.
-
-    Example:
-        from bloompy import operation
-
-        class Shop(Bloom):
-            @operation
-            def buy(self, count: int) -> None:
-                if count < 1:
-                    raise ValueError("buy at least one")
-
-        Shop().buy(0)
     """
 
     code = "BLM417"

@@ -140,9 +140,9 @@ def operation[**P, R](function: Callable[Concatenate[Any, P], R], /) -> Operatio
 @overload
 def operation(*, waits: bool = False, override: bool = False) -> _Decorator: ...
 def operation(function: Any = None, /, *, waits: bool = False, override: bool = False) -> Any:
-    """Mark a method that clients can call with `connect`. A call takes effect exactly once if it returns, and at most once otherwise.
+    """Mark a method that clients can call with `connect`, and whose calls each take effect at most once.
 
-        from bloompy import operation
+        from bloompy import Bloom, operation, table
 
         class Office(Bloom):
             sold = table("seat: int -> owner: str", durable=True)
@@ -160,7 +160,7 @@ def operation(function: Any = None, /, *, waits: bool = False, override: bool = 
     The body is compiled like a rule that loops over the calls of this tick, which any other rule can read as `self.book`. `return` answers
     the call, and `raise` refuses it, so that it changes nothing and the caller gets the exception.
 
-    Each argument and the result need a type that [a column can have](values.md). To keep an argument out of recordings and logs, write
+    Each argument and the result need a type that a column can have. To keep an argument out of recordings and logs, write
     `password: str = private()`.
 
     Args:

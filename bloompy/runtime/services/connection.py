@@ -31,13 +31,15 @@ _POLL = Repeats(longest_pause_s=5.0, is_heartbeat=True)
 
 
 def connect[P: Bloom](service: type[P], address: str, *, timeout_s: float = 30.0, sim: Any = None, **options: Any) -> Connection[P]:
-    """Connect to the node or group that runs a class. Use the result in a `with` or `async with` statement.
+    """Connect to the node or group that runs a class, for the duration of a `with` or `async with` block.
 
+        ```
         with connect(Office, address) as office:
             owner = office.book("Hamlet", 7, buyer="ann")
             rows = office.sold(show="Hamlet")
             for change in office.sold.watch(show="Hamlet"):
                 print(change.inserted, change.deleted)
+        ```
 
     The client has a method for each `@operation`, and an attribute for each collection with `public=True`. In a coroutine, write
     `await office.book.aio(…)`, `await office.sold.aio(…)` and `async for`. Threads and tasks can share a client.
