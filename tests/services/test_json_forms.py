@@ -174,6 +174,8 @@ def test_nan_is_not_written_as_a_string_that_means_something_else():
 def test_keys_keep_their_meaning_across_releases():
     fingerprint = fingerprint_of("add", {"name": "a", "amount": 1})
     assert call_of("order-17", fingerprint, 1000.0) == ("key/0effeb52848d0fe5a98139bd4706fc8b", 1, 400.0)
+    made_at_999_s = "0000000f-3e58-7000-8000-000000000000"
+    assert [call_of(made_at_999_s, fingerprint, now)[2] for now in (1000.0, 2000.0)] == [999.0, 1400.0]
     generated = "k6hjbGllbnQvMQLLQAwAAAAAAAA=.d9f44550f3db1a6f810ecd025478f15b"
     assert key_of(("client/1", 2, 3.5), fingerprint) == generated
     assert call_of(generated, fingerprint, 1000.0) == ("client/1", 2, 3.5)

@@ -10,7 +10,9 @@ from __future__ import annotations
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Container
 from hashlib import sha256
+from math import inf
 from typing import Any, NamedTuple
+from uuid import UUID
 
 import msgspec
 
@@ -38,13 +40,22 @@ def fingerprint_of(operation: str, arguments: dict[str, Any], private: Container
 def call_of(key: str, fingerprint: Fingerprint, now: float) -> CallId:
     """Return the id of the call for a key.
 
-    A key that the caller has chosen doesn't say when the first attempt was made, so we assume the earliest time within the window. The
-    record of that attempt is no older. If it is gone, the service's horizon has therefore passed our time too, and it refuses the call.
+    Unless a key says when it was made, we assume that its first attempt was at the earliest time within the window. The record of that
+    attempt is no older. If it is gone, the service's horizon has therefore passed our time too, and it refuses the call.
     """
     encoded_call, _, signature = key.rpartition(".")
     if signature == _digest(encoded_call, fingerprint.public):
         return msgspec.msgpack.decode(urlsafe_b64decode(encoded_call), type=tuple[str, int, float])
-    return f"key/{_digest(key, fingerprint.whole)}", 1, now - WINDOW_S
+    return f"key/{_digest(key, fingerprint.whole)}", 1, max(now - WINDOW_S, _time_in(key))
+
+
+def _time_in(key: str) -> float:
+    """Return the time at which a key was made if it is a UUID of version 7, and otherwise minus infinity."""
+    try:
+        uuid = UUID(key)
+    except ValueError:
+        return -inf
+    return uuid.time / 1000 if uuid.version == 7 else -inf
 
 
 def key_of(call: CallId, fingerprint: Fingerprint) -> str:
