@@ -18,6 +18,7 @@ class Admission:
         session, number: the two columns that identify a request. The numbers of a session grow.
         open_in: the tables that have a row for each request on which the rules are still working.
         limit: the number of such requests, or a function that computes it from the program's params.
+        reply: the channel of the replies, if they can be large. The server then sends few of them in one frame.
         weight: gets the columns `op` and `args` of a request, and returns for how many requests it counts, because its reply may be large.
             Nobody has checked these values yet. With None, each request counts once.
         weighed_in: those of `open_in` in which such requests can wait. They have the same two columns.
@@ -30,6 +31,7 @@ class Admission:
     number: str
     open_in: tuple[str, ...]
     limit: int | Callable[[Mapping[str, Any]], int]
+    reply: str = ""
     weight: Callable[[Any, Any], int] | None = None
     weighed_in: tuple[str, ...] = ()
     shorten: Callable[[tuple[Any, ...]], tuple[tuple[Any, ...], int]] | None = None

@@ -8,14 +8,18 @@ from unittest.mock import Mock
 import pytest
 
 import bloompy_fs
+import bloompy_paxos
 from bloompy import Bloom, Node, channel, rule, table
 from bloompy.base.limits import Limits
 from bloompy.engine.rows.tick_types import TickBatch
+from bloompy.runtime.calls.outbox import Outbox
+from bloompy.runtime.calls.reply_frames import cut_between_replies
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.recording import recorder
 from bloompy.runtime.stores import MemoryStore
 from bloompy.runtime.ticks import tick_results
 from bloompy.runtime.ticks.mailbox import Mailbox
+from bloompy.runtime.transports.connections.send_budget import SendBudget
 from bloompy.sim import Simulation
 from bloompy_fs.common.operations import request_weight
 
@@ -145,3 +149,69 @@ def test_a_namenode_refuses_overlong_paths_without_keeping_them(monkeypatch, nam
         sim.run_until(task.done, limit_s=30)
     assert task.result() == ["ENAMETOOLONG", "ENAMETOOLONG", "EINVAL"]
     assert max(sizes) < 5_000
+
+
+class UnreadQueue:
+    """As in uvloop, the memory of a discarded queue is freed only when the event loop runs again."""
+
+    def __init__(self):
+        self.queued_bytes = self.held_bytes = 0
+
+    def discard_queue(self, why):
+        self.queued_bytes = 0
+        asyncio.get_running_loop().call_soon(setattr, self, "held_bytes", 0)
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("frames_per_peer", [3, 15, 60])
+async def test_replies_to_many_peers_in_one_tick_cannot_pile_up_in_discarded_queues(frames_per_peer):
+    queues = []
+    with closing(SendBudget(100, 100)) as budget:
+        for _ in range(3):
+            new_queues = [UnreadQueue() for _ in range(100)]
+            queues += new_queues
+            for queue in new_queues:
+                for _ in range(frames_per_peer):
+                    if budget.admits(queue, 1):
+                        queue.queued_bytes += 1
+                        queue.held_bytes += 1
+            assert 100 < sum(queue.held_bytes for queue in queues) <= 125 + frames_per_peer
+            await asyncio.sleep(0)
+
+
+@pytest.mark.parametrize(
+    ("kilobytes", "parts"),
+    [
+        ([1, 1, 1], [[1, 1, 1]]),
+        ([600, 600, 600], [[600], [600], [600]]),
+        ([400, 400, 400, 1], [[400, 400], [400, 1]]),
+        ([3_000, 1, 1, 1, 3_000], [[3_000], [1, 1, 1], [3_000]]),
+    ],
+)
+def test_only_large_replies_are_cut_apart_and_all_rows_keep_their_order(kilobytes, parts):
+    others = [(bytes(2_000_000),)] * 2
+    expected = [{"reply": [(bytes(1_000 * size),) for size in part]} for part in parts]
+    expected[0] = {"before": others} | expected[0]
+    expected[-1] |= {"after": others}
+    cut = cut_between_replies({"before": others, "reply": [(bytes(1_000 * size),) for size in kilobytes], "after": others}, "reply")
+    assert [list(part.items()) for part in cut] == [list(part.items()) for part in expected]
+
+
+def test_a_store_gives_each_large_reply_a_frame_of_its_own(monkeypatch):
+    value = bytes(600_000)
+    replies_by_frame = []
+    send_frames = Outbox._send_frames
+
+    def counting(outbox, address, frames, rows_by_channel):
+        replies_by_frame.append(sum(value in row for row in rows_by_channel.get("reply", ())))
+        send_frames(outbox, address, frames, rows_by_channel)
+
+    async def get_often():
+        async with bloompy_paxos.AsyncClient(cluster.addresses, cluster.secret) as store:
+            await store.put("large", value)
+            return await asyncio.gather(*(store.get("large") for _ in range(10)))
+
+    monkeypatch.setattr(Outbox, "_send_frames", counting)
+    with bloompy_paxos.LocalCluster(1) as cluster:
+        assert asyncio.run(get_often()) == [value] * 10
+    assert max(replies_by_frame) == 1

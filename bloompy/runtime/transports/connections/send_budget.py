@@ -2,6 +2,10 @@
 
 A peer that stops reading must not use up the room of the others. Bytes that a connection has buffered can't be taken back without cutting
 a frame in two, so the only way to make room is to end that connection.
+
+uvloop frees the buffers of an ended connection only when the event loop runs again. Until then, the new frames come on top of the discarded
+ones. A tick with replies for many peers could thus push out one queue after another, and keep all of them in memory. So the budget stops
+discarding at `_DISCARDED_SHARE`, until the loop has run.
 """
 
 from __future__ import annotations
@@ -20,6 +24,8 @@ SAMPLE_S = 0.25
 """While frames wait, the budget checks at this interval which queues have moved."""
 _STALLED_SAMPLES = 2
 """One sample without progress proves nothing, because this node itself may have been in a long tick."""
+_DISCARDED_SHARE = 0.25
+"""Once this share of the budget has been discarded in one pass of the event loop, later frames of that pass push out no queue."""
 _TRIM_BYTES = 16_000_000
 """While the queues are this large, each sample trims the heap, which their frames would leave full of holes."""
 
@@ -72,6 +78,7 @@ class SendBudget:
         self._total_bytes = total_bytes
         self._usage: dict[SendQueue, _Usage] = {}
         self._used_bytes = 0  # an upper bound, since the queues don't report what leaves them
+        self._discarded_bytes = 0  # in this pass of the event loop
         self._timer: asyncio.TimerHandle | None = None
 
     def tighten(self) -> None:
@@ -106,14 +113,21 @@ class SendBudget:
         stalled = {other for other in sizes if self._usage[other].idle_samples >= _STALLED_SAMPLES}
         victims = [other for other in sizes if other in stalled or sizes[other] > fair_bytes]
         victims.sort(key=lambda other: (other in stalled, sizes[other]))
+        may_discard = self._discarded_bytes < _DISCARDED_SHARE * self._total_bytes
         while self._used_bytes and self._used_bytes + frame_bytes > self._total_bytes:
-            if not victims:
+            if not (victims and may_discard):
                 return False
             victim = victims.pop()
             del self._usage[victim]
             self._used_bytes -= sizes[victim]
             victim.discard_queue("it reads too slowly, and other peers need the room of its queue")
+            if not self._discarded_bytes:
+                asyncio.get_running_loop().call_soon(self._forget_discarded)
+            self._discarded_bytes += sizes[victim]
         return True
+
+    def _forget_discarded(self) -> None:
+        self._discarded_bytes = 0
 
     def _sample(self) -> None:
         """Note which queues have moved, and forget the empty ones."""
