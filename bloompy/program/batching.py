@@ -14,10 +14,10 @@ from bloompy.base.source_span import Span
 from bloompy.base.user_code.ownership import is_ours
 from bloompy.errors import DeclarationError
 from bloompy.language.analysis.rule_authors import is_users_rule
-from bloompy.language.compiler.operations import is_operation
 from bloompy.language.compiler.source_lookup import class_syntax
 from bloompy.language.declarations.inner_programs import ModuleDeclaration
 from bloompy.language.ir import nodes
+from bloompy.language.ir.program import is_operation
 from bloompy.program.class_cache import cached_per_class, modules_of
 
 type Batching = Literal["input", "message", "all"]

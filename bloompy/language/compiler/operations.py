@@ -36,11 +36,6 @@ CLIENT_COLUMN = f"{HEADER_PREFIX}client"
 _RESERVED_ARGUMENTS = {CALL.name, *(HEADER_PREFIX + name for name in ("to", "client", "caller", "no", "since", "withdraws"))}
 
 
-def is_operation(name: str, collections: Container[str]) -> bool:
-    """Return whether a name is that of an operation, given the names of all collections of its program."""
-    return name in collections and f"{name}.reply" in collections
-
-
 class Operation[**P, R](RuleMethod):
     """A method that is decorated with `@operation`.
 

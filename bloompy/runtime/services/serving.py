@@ -16,6 +16,7 @@ from attrs import evolve
 from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.errors import NotPartitionable
 from bloompy.language.analysis.partitioning.plan import PartitionPlan
+from bloompy.language.analysis.request_flow import reads_of, rules_downstream
 from bloompy.language.analysis.rule_authors import READING
 from bloompy.language.analysis.stratification import stratifiable
 from bloompy.language.ir.nodes import Collection, Program
@@ -23,7 +24,7 @@ from bloompy.program.class_cache import cached_per_class
 from bloompy.runtime.services.collection_rules import serve_collection
 from bloompy.runtime.services.generated_rules import GeneratedRules
 from bloompy.runtime.services.operation_rules import needs_record, serve_operation, with_local_replies
-from bloompy.runtime.services.protocol import OK, ServiceProtocol, protocol_of
+from bloompy.runtime.services.protocol import OK, ServedCollection, ServedOperation, ServiceProtocol, protocol_of
 from bloompy.runtime.services.refusals import refusing_batch
 from bloompy.runtime.services.rules.call_records import CallRecords, WaitingCalls
 from bloompy.runtime.services.rules.watches import Watches
@@ -59,12 +60,13 @@ def served_program(cls: type[Any], written: Program, apply_stages: Callable[[Pro
     if protocol.collections:
         generated.include(Watches, is_durable, is_delayed)
     for name, collection in protocol.collections.items():
-        key = None if plan is None else _key_of_collection(plan, program, name)
+        key = None if plan is None else plan.keys.get(name)  # Without a key, each partition has all rows.
         serve_collection(generated, collection, None if key is None else collection.schema.names[key.column])
     requests = msgspec.json.encode({channel.name: str(channel.schema) for channel in protocol.requests})
     generated.add("describe", _DESCRIBING, {"OK": OK, "REQUESTS": requests})
 
     if plan is not None:
+        _check_refusals_are_local(cls, protocol)
         cls.__partition_plan__ = _with_request_keys(plan, protocol, program)
     added = cls._added or StageAdditions({}, {})
     cls._added = evolve(added, functions={**added.functions, **generated.functions})
@@ -91,12 +93,21 @@ def refuser_of(cls: type[Any]) -> Callable[[TickBatch, BaseException], TickBatch
     return partial(refusing_batch, cls)
 
 
-def _key_of_collection(plan: PartitionPlan, program: Program, name: str) -> PartitionKey | None:
-    """Return the partition key of a public collection, or None if each partition has all its rows."""
-    if name not in plan.keys and name not in plan.everywhere:
-        message = f"{name} is public, but none of its columns decides the partition, so no client could find its rows"
-        raise NotPartitionable(message, program.by_name[name].span, hint="name one of its columns in by=")
-    return plan.keys.get(name)
+def _needs_no_partition(plan: PartitionPlan, program: Program, subject: ServedOperation | ServedCollection) -> bool:
+    """Return whether an operation has no arguments, and none of its rows is stored by the id of its call."""
+    if not isinstance(subject, ServedOperation) or subject.declared.arguments:
+        return False
+    heads = {rule.head for rule in rules_downstream(program, subject.name, program.rules)} - {f"{subject.name}.waiting"}
+    return not any(program.by_name[name].kind == "table" and name in plan.keys for name in heads)
+
+
+def _check_refusals_are_local(cls: type[Any], protocol: ServiceProtocol) -> None:
+    """Raise NotPartitionable if no partition could check a `raise` or `assert` about a call. `partitioned` has taken such rules out."""
+    spanning: Program | None = vars(cls).get("__spanning_invariants__")
+    for rule in spanning.rules if spanning is not None else ():
+        if calls := sorted(protocol.operations.keys() & {name.removesuffix(".waiting") for name in reads_of(rule)}):
+            message = f"this check of {calls[0]} needs the rows of other partitions"
+            raise NotPartitionable(message, rule.span, hint="test only rows that have the call's value in the partitioning column")
 
 
 def _with_request_keys(plan: PartitionPlan, protocol: ServiceProtocol, program: Program) -> PartitionPlan:
@@ -105,7 +116,7 @@ def _with_request_keys(plan: PartitionPlan, protocol: ServiceProtocol, program: 
     for channel in protocol.requests:
         subject = protocol.subjects.get(channel.name)
         key = None if subject is None else plan.keys.get(subject.name)
-        if subject is None or key is None:
+        if subject is None or key is None or _needs_no_partition(plan, program, subject):
             keys[channel.name] = PartitionKey(channel.schema.index["call_caller"])
             continue
         column = program.schemas[subject.name].names[key.column]

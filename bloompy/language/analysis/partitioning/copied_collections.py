@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from bloompy.language.analysis.dependencies import expressions, reads_tick, references
 from bloompy.language.analysis.timer_reads import timer_columns_read
 from bloompy.language.ir.nodes import Collection, Program, Rule, TickValue
+from bloompy.language.ir.program import is_operation
 
 FROM_OUTSIDE = ("channel", "stdio")
 """The kinds of collections that only other nodes, or a terminal, can fill."""
@@ -24,7 +25,8 @@ def entrances_of(program: Program) -> list[str]:
     filled = {rule.head for rule in program.rules if rule.operator != "<-"}
 
     def is_entrance(collection: Collection) -> bool:
-        if collection.kind in FROM_OUTSIDE:
+        # Clients also call the operations of inner modules.
+        if collection.kind in FROM_OUTSIDE or is_operation(collection.name, program.by_name):
             return True
         if "." in collection.name or collection.kind in ("periodic", "expired") or is_filled_by_node(collection):
             return False

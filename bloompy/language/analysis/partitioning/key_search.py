@@ -15,6 +15,7 @@ from bloompy.language.analysis.partitioning.copied_collections import (
 from bloompy.language.analysis.partitioning.rule_accesses import RuleAccesses
 from bloompy.language.analysis.partitioning.solver import Domains, LocalityConstraint, by_collection
 from bloompy.language.ir.nodes import Collection, Program
+from bloompy.language.ir.program import is_operation
 from bloompy.values.partition_hash import PartitionKey
 
 
@@ -47,7 +48,7 @@ class KeySearch:
         needed = {collection.name for collection in program.collections if _keeps_rows(collection)}
         needed |= partitioned | _read_by(list(ordinary.values()))
         keyed = (needed | _read_by(readings)) - self.everywhere
-        candidates = _candidate_keys([collection for collection in program.collections if collection.name in keyed], readings)
+        candidates = _candidate_keys(program, [collection for collection in program.collections if collection.name in keyed], readings)
         self.domains = {name: keys for name, keys in candidates.items() if name in needed}
         self.watched = {name: keys for name, keys in candidates.items() if name not in needed}
         self.constraints = [LocalityConstraint(position, reading, self.domains) for position, reading in ordinary.items()]
@@ -93,16 +94,17 @@ def _invariant_positions(program: Program) -> list[list[int]]:
 def _keeps_rows(collection: Collection) -> bool:
     """Return whether a collection needs a key even if no rule reads it: rows with the same key must meet, to replace or merge.
 
-    That also holds for a loopback, because a standing row must be sent on it only once.
+    That also holds for a loopback, because a standing row must be sent on it only once, and for a public collection, whose rows clients
+    must find.
     """
     if collection.kind in (*FROM_OUTSIDE, "expired", "temporary") or is_filled_by_node(collection):
         return False
-    return collection.kind in ("table", "loopback") or bool(collection.schema.lattices)
+    return collection.kind in ("table", "loopback") or bool(collection.schema.lattices) or collection.public
 
 
-def _candidate_keys(collections: Sequence[Collection], readings: Sequence[RuleAccesses]) -> Domains:
+def _candidate_keys(program: Program, collections: Sequence[Collection], readings: Sequence[RuleAccesses]) -> Domains:
     """Return the candidate keys of each collection: its columns, and the items in them that any rule could compare with another key."""
-    columns = {collection.name: _eligible_columns(collection) for collection in collections}
+    columns = {collection.name: _eligible_columns(program, collection) for collection in collections}
     keys = {name: set(map(PartitionKey, eligible)) for name, eligible in columns.items()}
     readings_of: dict[str, dict[RuleAccesses, None]] = {}
     for reading in readings:
@@ -123,9 +125,11 @@ def _candidate_keys(collections: Sequence[Collection], readings: Sequence[RuleAc
     return {name: sorted(candidates, key=lambda key: (len(key.path), key)) for name, candidates in keys.items()}
 
 
-def _eligible_columns(collection: Collection) -> list[int]:
+def _eligible_columns(program: Program, collection: Collection) -> list[int]:
     """Return the columns by which a collection may be partitioned. Its `@` column has the same value in all rows, and so is of no use."""
     if collection.kind == "stdio" or is_filled_by_node(collection):
         return []
+    if is_operation(collection.name, program.by_name) and collection.schema.width > 1:
+        return [*range(1, collection.schema.width)]  # A call gets its id only when it has arrived.
     needs_key = collection.kind == "table" or collection.schema.lattices
     return [index for index, column in enumerate(collection.schema.columns) if not column.address and (column.key or not needs_key)]

@@ -7,8 +7,8 @@ from collections.abc import Iterable
 
 from bloompy.base.syntax_trees import all_nodes
 from bloompy.errors import UnsupportedStatement
-from bloompy.language.compiler.operations import is_operation
 from bloompy.language.compiler.symbol_table import MethodNames
+from bloompy.language.ir.program import is_operation
 
 
 def check_uses_of_operations(names: MethodNames, syntax: Iterable[ast.AST], is_in_operation: bool) -> None:
