@@ -284,6 +284,9 @@ class Refused(BloomError):
 
     code = "BLM417"
 
+    raised = ""
+    """The name of the class that the operation has raised."""
+
 
 class Withdrawn(CallTimeout):
     """A call of an operation with `waits=True` has stopped waiting, and the service has confirmed that no rule will answer it.

@@ -25,9 +25,10 @@ def tables_that_need_a_store(program: type[Bloom]) -> frozenset[str]:
 
 def missing_store_error(program: type[Bloom], tables: Iterable[str]) -> StoreError:
     """Return the error for a node that would lose the rows of these tables."""
-    message = (
-        f"{program.__qualname__} declares {', '.join(sorted(tables))} as durable, but the node has no store, so the rows would be lost"
-    )
+    served = {table.name for table in program.program_ir.collections if table.served}
+    # A call may change nothing but bloompy's records, which are durable because a table of the class is.
+    declared = ", ".join(sorted(set(tables) - served or tables_that_need_a_store(program) - served))
+    message = f"{program.__qualname__} declares {declared} as durable, but the node has no store, so the rows would be lost"
     hint = 'pass store="state.db", or --store to `bloompy run`; if the rows may be lost, pass store=bloompy.runtime.stores.MemoryStore()'
     return StoreError(message, hint=hint)
 

@@ -164,6 +164,23 @@ SAMPLE
 assert model.explore().ok
 """
 
+_OFFICE_MODEL = """
+from bloompy import Bloom, operation, table
+from bloompy.testing.model_checker import Model
+
+class Office(Bloom):
+    sold = table("seat: int -> owner: str", public=True)
+
+    @operation
+    def book(self, seat: int, buyer: str) -> str:
+        if seat in self.sold:
+            return self.sold[seat].owner
+        self.sold <+ (seat, buyer)
+        return buyer
+
+model = Model(allow="no properties")
+"""
+
 _MODEL_WITH_TIMERS = f"""{_GOSSIP}
 model = Model(allow="no properties")
 model.add(Gossip, "a", peers=())
@@ -260,6 +277,7 @@ _CORE = {
     **_each(_MODEL_WITH_TIMERS, _MODEL_METHODS, "timer timeouts"),
     **_each(f"{_ELECTION}\nassert model.explore().ok\n", _MODEL_METHODS, "eventually eventually_always"),
     f"{_MODEL_METHODS}.client": f"{_REGISTER}\nSAMPLE\nmodel.every_history('correct', is_linearizable)\nassert model.explore().ok\n",
+    f"{_MODEL_METHODS}.add_client": f"{_OFFICE_MODEL}\nSAMPLE\nassert model.explore().ok\n",
     f"{_MODEL_METHODS}.every_history": f"{_REGISTER}{_REGISTER_CLIENT}\nSAMPLE\nassert model.explore().ok\n",
     f"{_DESCRIPTION}.view.View": _MODEL.replace("SAMPLE", "SAMPLE\nmodel.sometimes('arrives', everyone_who_is_up_has_the_post)"),
     f"{_DESCRIPTION}.view.View.all": f"{_ELECTION}\nmodel.always('safe', at_most_one_leader)\nassert model.explore().ok\n",

@@ -105,7 +105,7 @@ class JsonCall:
             result = yield from operation.exchange(self._values, earlier=self.id)
         except Refused as error:  # This comes first, because an operation may also raise a TimeoutError.
             self._end()
-            raise Problem("refused", str(error), exception=type(error).__name__) from None
+            raise Problem("refused", str(error), exception=error.raised) from None
         except CallTimeout as error:
             if error.status in _KIND_OF_STATUS:
                 raise Problem(_KIND_OF_STATUS[error.status], error.message) from None

@@ -5,6 +5,7 @@ The client is a node whose program has only the channels of `protocol.py`, so it
 
 from __future__ import annotations
 
+import re
 import secrets
 import time
 import types
@@ -14,7 +15,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, cast
 from attrs import evolve
 
 from bloompy.base.human_readable_text import did_you_mean
-from bloompy.errors import UsageError
+from bloompy.errors import BloomError, UsageError
 from bloompy.program import Bloom
 from bloompy.program.class_cache import cached_per_class, modules_of
 from bloompy.runtime.calls.repeated_requests import Repeats
@@ -24,6 +25,7 @@ from bloompy.runtime.services.protocol import ServedCollection, protocol_of
 from bloompy.runtime.services.remote_collections import RemoteCollection
 from bloompy.runtime.services.remote_operations import RemoteOperation, checked_timeout
 from bloompy.runtime.services.wording import worded_channels
+from bloompy.runtime.transports.addresses import split_address
 
 _PROMPT = Repeats(longest_pause_s=2.0, is_heartbeat=False)
 _WAITING_CALL = Repeats(longest_pause_s=1.5, is_heartbeat=True)
@@ -64,10 +66,22 @@ def connect[P: Bloom](service: type[P], address: str, *, timeout_s: float = 30.0
         raise UsageError(f"connect({service.__name__}, {address!r:.80}): this is not an address", hint=hint)
     timeout_s = checked_timeout(timeout_s)
     if sim is None:
+        if "transport" not in options:
+            _check_address(address)
         node = Node(client_class(service)(), **options)
         return Connection(service, Exchanges(node, address, secrets.token_urlsafe(12), timeout_s, time.monotonic))
     name = options.pop("name", None) or next(free for number in count(1) if (free := f"client{number}") not in sim.nodes)
     return Connection(service, Exchanges(sim.add(client_class(service), name, **options), address, name, timeout_s, lambda: sim.now))
+
+
+def _check_address(address: str) -> None:
+    """Raise UsageError unless an address is that of a node or a group on TCP."""
+    try:
+        for member in re.split("[,/]", address):
+            split_address(member)
+    except BloomError:
+        hint = 'write "host:port", or the members of a group as in "a:4001,b:4001,c:4001"; this is not the web port'
+        raise UsageError(f"{address!r:.200} is not the address of a service", hint=hint) from None
 
 
 @cached_per_class

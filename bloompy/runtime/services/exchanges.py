@@ -14,8 +14,10 @@ from typing import Any, cast
 
 import msgspec
 
-from bloompy.errors import AuthenticationError, BloomError, CallTimeout, RequestFailed
+from bloompy.errors import AuthenticationError, BloomError, CallTimeout, NodeStopped, RequestFailed, UsageError
 from bloompy.program import machine_of
+from bloompy.runtime.groups.addresses import layout_of
+from bloompy.runtime.node import Node
 from bloompy.runtime.services.protocol import DESCRIBE, FORBIDDEN, RESPONSE
 from bloompy.schema import PlainRow
 
@@ -88,24 +90,27 @@ class Exchanges:
         row = self.address, self.node.address, *values
         deadline = self._monotonic() + timeout_s
         left_s = timeout_s
+        first_contact_s = min(timeout_s / 2, _FIRST_CONTACT_S)
         while True:
             is_new = channel not in self._confirmed
             try:
-                response = yield channel, row, min(left_s, _FIRST_CONTACT_S) if is_new else left_s
+                response = yield channel, row, min(left_s, first_contact_s) if is_new else left_s
             except CallTimeout as error:
                 if isinstance(error, RequestFailed):
                     if not error.is_about_ticket:
                         if is_new:
-                            yield from self.check_channel(channel, _FIRST_CONTACT_S)
+                            yield from self.check_channel(channel, first_contact_s)
                         raise
-                elif is_new and left_s > _FIRST_CONTACT_S:
+                elif is_new and left_s > first_contact_s:
                     if channel not in self._confirmed:  # Another call may have had a response meanwhile.
-                        yield from self.check_channel(channel, min(left_s - _FIRST_CONTACT_S, _FIRST_CONTACT_S))
+                        yield from self.check_channel(channel, min(left_s - first_contact_s, first_contact_s))
                 else:
                     if not error.reason:
                         self._confirmed.discard(channel)  # The service may run another version by now.
+                        error.reason = self._trouble()
                     raise
                 if (left_s := deadline - self._monotonic()) <= 0:
+                    error.reason = error.reason or self._trouble()
                     raise
             else:
                 if response.status == FORBIDDEN:
@@ -113,6 +118,22 @@ class Exchanges:
                     raise AuthenticationError(message, hint="the function that its nodes get as users= decides that")
                 self._confirmed.add(channel)
                 return response
+
+    def _trouble(self) -> str:
+        """Return why the client can't connect to the service, as far as its transport knows."""
+        if not isinstance(self.node, Node):
+            return ""
+        members = [member for partition in layout_of(self.address) or [[self.address]] for member in partition]
+        return "; ".join(f"{member}: {trouble}" for member in members if (trouble := self.node.trouble(member)))
+
+    def _in_clients_words(self, error: BaseException) -> BaseException:
+        """Return an error of the client's node without its advice, which is about methods that a client doesn't have."""
+        if isinstance(error, NodeStopped) and error.__cause__ is None:
+            return NodeStopped(f"the client of {self.address} is not running", hint="use it inside the `with` block of `connect`")
+        if isinstance(error, UsageError) and "call_sync" in error.message:
+            hint = "write `await client.NAME.aio(…)`, or `async for` with a watch"
+            return UsageError("a coroutine cannot wait for a service with a blocking call", hint=hint)
+        return error
 
     def check_channel(self, channel: str, timeout_s: float) -> Exchange[bool]:
         """Return whether the service answers. Raise RequestFailed if it says that it can't take our requests on a channel."""
@@ -157,7 +178,7 @@ class Exchanges:
                 try:
                     response = self.node.call_sync(channel, row, reply=RESPONSE, timeout_s=timeout_s, share_reply=True)
                 except BaseException as error:  # The exchange may have to withdraw its call, even after Ctrl-C.
-                    channel, row, timeout_s = exchange.throw(error)
+                    channel, row, timeout_s = exchange.throw(self._in_clients_words(error))
                 else:
                     channel, row, timeout_s = exchange.send(response)
         except StopIteration as end:
@@ -172,7 +193,7 @@ class Exchanges:
                 try:
                     response = await self.node.call(channel, row, reply=RESPONSE, timeout_s=timeout_s, share_reply=True)
                 except BaseException as error:  # The exchange may have to withdraw its call, even if the task is cancelled.
-                    channel, row, timeout_s = exchange.throw(error)
+                    channel, row, timeout_s = exchange.throw(self._in_clients_words(error))
                 else:
                     channel, row, timeout_s = exchange.send(response)
         except StopIteration as end:

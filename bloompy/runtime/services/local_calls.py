@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Any, Self
 
 from bloompy.engine.machine import Machine
-from bloompy.errors import UsageError
+from bloompy.errors import UsageError, Withdrawn
 from bloompy.language.compiler.operations import Operation
 from bloompy.language.declarations import Collection, CollectionHost
-from bloompy.runtime.services.protocol import CALL_RECORDS, RESPONSE, protocol_of
+from bloompy.runtime.services.protocol import CALL_RECORDS, RESPONSE, WITHDRAWN, protocol_of
 from bloompy.runtime.services.remote_operations import checked_arguments, result_of
 from bloompy.schema import PlainRow
 
@@ -61,6 +61,9 @@ class OperationHandle(Collection[Any, *tuple[Any, ...]]):
                 responses = _responses_to(machine, channel, (*header, False, *values))
                 responses = responses or _responses_to(machine, channel, (*header, True, *values))
         *_, status, data = responses[0]
+        if status == WITHDRAWN:
+            hint = "to let several calls wait for each other, run the class in a simulation, and use connect(…, sim=sim)"
+            raise Withdrawn(f"{self._name} would have to wait, which a call without a node can't do, so it is withdrawn", hint=hint)
         return result_of(machine.program_class, operation, status, data)
 
 

@@ -6,7 +6,7 @@ import builtins
 import sys
 from collections.abc import Iterator
 from functools import reduce
-from typing import Any
+from typing import Any, NoReturn
 
 import msgspec
 
@@ -35,12 +35,18 @@ def rebuilt_error(service: type[Any], data: bytes) -> Refused:
     """Return the exception for a refusal. The service can only choose among the classes of its own modules and of Python."""
     names, text = unpacked_error(data)
     known = (cls for name in names for cls in _classes_named(name, _modules_of(service)))
-    cls = _refusal_class(service, next(known, Exception), names[0].rpartition(".")[2])
+    raised_class = next(known, Exception)
+    cls = _refusal_class(service, raised_class)
     # The constructor of the user's class may need other arguments than its text.
     error = cls.__new__(cls)
     error.args = (text,)
     error.message = text
     error.hint = None
+    error.raised = names[0].rpartition(".")[2]
+    if error.raised != raised_class.__name__:
+        module = _modules_of(service)[0]
+        error.hint = f"the service has raised {error.raised}; to catch that class rather than Refused, define it in the module {module}"
+        error.add_note(f"hint: {error.hint}")
     return error
 
 
@@ -81,13 +87,15 @@ def _subclasses(cls: type) -> list[type]:
 
 
 @cached_per_class
-def _refusal_class(service: type[Any], raised_class: type[Exception], name: str) -> type[Refused]:
+def _refusal_class(service: type[Any], raised_class: type[Exception]) -> type[Refused]:
     """Return a class that is both `Refused` and the raised class. The service's class keeps it."""
-    bases = (
-        (Refused,)
-        if issubclass(Refused, raised_class)
-        else (raised_class,)
-        if issubclass(raised_class, Refused)
-        else (raised_class, Refused)
-    )
-    return type(name, bases, {"__str__": Exception.__str__, "__module__": raised_class.__module__})
+
+    def missing_attribute(error: Refused, name: str) -> NoReturn:
+        message = f"{error.raised} has no {name!r} here, because a refusal carries only the class and the text of an exception"
+        raise AttributeError(f"{message}; to give the caller more, return it as a result")
+
+    if issubclass(Refused, raised_class):
+        raised_class = Refused
+    bases = (raised_class,) if issubclass(raised_class, Refused) else (raised_class, Refused)
+    body = {"__str__": Exception.__str__, "__getattr__": missing_attribute, "__module__": raised_class.__module__}
+    return type(raised_class.__name__, bases, body)

@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NoReturn, Self
 
-from bloompy.errors import CallTimeout, RequestFailed, UsageError, WatchLost, WireError
+from bloompy.errors import CallTimeout, RequestFailed, RowError, UsageError, WatchLost, WireError
 from bloompy.language.collection_options.default_rows import NONE
 from bloompy.language.declarations import Collection
 from bloompy.language.declarations.row_comparison import selected_rows
@@ -28,7 +28,13 @@ class RemoteRows:
     def selection(self, columns: Mapping[str, Any]) -> PlainRow:
         """Return the selection of the rows with these values. Raise UsageError or RowError if no row could have them."""
         served = self.served
-        return served.selections.schema.check(served.name, served.selection(columns))
+        selection = served.selection(columns)
+        try:
+            return served.selections.schema.check(served.name, selection)
+        except RowError:
+            # That error would show the whole selection, of which the user has written only a part.
+            wanted = ", ".join(f"{name}={value!r:.80}" for name, value in columns.items())
+            raise RowError(f"no row of {served.name} can have {wanted}", hint=f"its columns are {served.schema}") from None
 
     def read(self, columns: Mapping[str, Any]) -> Exchange[list[Any]]:
         """Return the rows with these values, as they were at one moment during the exchange."""

@@ -18,6 +18,8 @@ from tests.engine.costs.sweep import measure
 NOT_MEASURED = {
     "@bootstrap": "It applies only in the first tick.",
     "@bootstrap(once=True)": "It applies only in the first tick.",
+    "@operation": "Its body is an ordinary handler, and `benchmarks/service_calls.py` measures the rest.",
+    "@operation(waits=True)": "Rules read its waiting calls as an ordinary view.",
     "@migration": "It applies only in the first tick.",
     '@invariant(scope="cluster")': "A simulation evaluates it as an ordinary invariant over the rows of all nodes.",
     '@invariant(scope="cluster", subclasses=True)': "A simulation evaluates it as an ordinary invariant over the rows of all nodes.",
