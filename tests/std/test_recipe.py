@@ -6,6 +6,8 @@ The models are those of `test_default_network.py`, whose last test checks that n
 import pytest
 
 from bloompy import std
+from bloompy.base.human_readable_text import NOW_S
+from bloompy.std.clock_floor import not_below_clock
 from bloompy.testing.model_checker import Model
 from tests.std import test_default_network as default_network
 from tests.std import test_timeouts as with_timeouts
@@ -32,9 +34,11 @@ def few_messages(*channels):
     return lambda view: sum(len(view.sent(channel)) for channel in channels) <= 2
 
 
+FIRST_TOKEN = not_below_clock(1, NOW_S)
+
 GROWING = {
     std.Trickle: [few_messages("summary", "ask", "data")],
-    std.LeaseHolder: [few_messages("request", "grant"), lambda view: all(row.token <= 2 for row in view["server"].lease)],
+    std.LeaseHolder: [few_messages("request", "grant"), lambda view: all(row.token <= FIRST_TOKEN + 1 for row in view["server"].lease)],
     std.Mirror: [few_messages("news", "lack"), lambda view: all(row.session[2] <= 1 for row in view["a"].last)],
     std.Membership: [
         few_messages("hello", "known", "detector.heartbeat"),

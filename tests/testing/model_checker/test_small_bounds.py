@@ -12,6 +12,7 @@ from bloompy import Bloom, channel, interface, param, periodic, rule, table
 from bloompy.errors import IncompleteExploration, UsageError
 from bloompy.testing.model_checker import Model
 from bloompy.testing.model_checker.search import model_search, small_bounds
+from tests.testing.model_checker.models import crowded_phase
 
 
 class Relay(Bloom):
@@ -150,3 +151,31 @@ def test_a_bound_that_cuts_off_a_broadcast_fails_the_model(options, is_cut):
 def test_a_bound_that_means_nothing_is_refused(options):
     with pytest.raises(UsageError, match="in_flight"):
         Model(**options)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("network", ["bag", "fifo"])
+@pytest.mark.parametrize(("options", "is_cut"), [
+    ({"in_flight": 2}, True),
+    ({"in_flight": 3}, False),
+    ({"limit": lambda view: len(view.sent("ask")) + len(view.sent("commit")) <= 2}, True),
+    ({"limit": lambda view: len(view.all("done")) <= 1}, False),
+])
+def test_a_bound_under_which_a_rule_never_fires_fails_the_model(network, options, is_cut):
+    """The rule for the timer never fires either, but that is not the fault of the bound."""
+    result = crowded_phase.model(network, **options).explore()
+    assert result.ok != is_cut
+    assert [doubt.message.count("Phases.run") for doubt in result.doubts] == [1] * is_cut
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("early_turns")
+def test_only_a_bound_under_which_all_rules_fire_is_advised():
+    def noisy(**options):
+        model = crowded_phase.model("fifo", allow="channel order", **options)
+        model.timer("a", "beat")
+        return model
+
+    advised = {noisy().explore(max_states=max_states).covered_in_flight for max_states in (20, 40, 80, 160, 320)} - {None}
+    assert min(advised) >= 3
+    assert noisy(in_flight=min(advised)).explore().ok

@@ -17,7 +17,7 @@ from bloompy.testing.model_checker.description.model import MODEL_ALLOWS
 from bloompy.testing.model_checker.reports.counterexample_trace import trace_run
 from bloompy.testing.model_checker.semantics.state import Failure, Run
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
-from tests.testing.model_checker.models import doubtful
+from tests.testing.model_checker.models import crowded_phase, doubtful
 from tests.testing.model_checker.models import small_races as races
 from tests.testing.model_checker.random_models import program
 from tests.testing.model_checker.test_models import Dice, Endless, Keeper, Switch
@@ -236,6 +236,7 @@ DOUBTFUL = {
     "asymmetry": (lambda **options: allowing(checked(borrowers(lock=Alphabetical)), **options), "the rules tell interchangeable nodes apart"),
     "some orders": (doubtful.fanning_out, "only some orders of the rows of a.part"),
     "cut broadcasts": (lambda **options: checked(races.broadcast(in_flight=1, **options)), "a sends 2 messages at once (tell)"),
+    "cut rules": (lambda **options: crowded_phase.model(in_flight=2, **options), "no new row comes from Phases.run"),
     "channel order": (doubtful.ordered_letters, "a row of write can overtake one of commit"),
     "stateful predicate": (doubtful.remembering, "keeps state in most"),
     "separate classes": (lambda **options: two_leaders(NewerElection, **options), "never compares them with those of NewerElection"),

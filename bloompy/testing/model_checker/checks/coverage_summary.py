@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator, Sequence
 
 from bloompy.base.human_readable_text import counted, listed, short_place
 from bloompy.engine.rows.rule_tally import is_listed
@@ -45,7 +45,7 @@ def coverage_sentence(space: StateSpace, complete: bool) -> str:
     }
     subject = "The search" if complete else "Until it stopped, the search"
     clauses = [f"{subject} covered {listed(covered, 'and')}"]
-    clauses += [f"{words} {listed(_shortened(items), 'or')}" for words, items in unused_by_phrase.items() if items]
+    clauses += [f"{words} {listed(shortened(items), 'or')}" for words, items in unused_by_phrase.items() if items]
     return f"{'; '.join(clauses)}."
 
 
@@ -77,9 +77,9 @@ def unused_inputs(space: StateSpace) -> list[str]:
     ]
 
 
-def unfired_rules(space: StateSpace) -> list[str]:
-    """Return the name and the place of each statement that has derived no new row."""
-    return [place for place, has_fired in _rule_usage(space).items() if not has_fired]
+def unfired_rules(space: StateSpace, fired_by_node: Sequence[Container[int]] | None = None) -> list[str]:
+    """Return the name and the place of each statement that has derived no new row: in any tick so far, or according to `fired_by_node`."""
+    return [place for place, has_fired in _rule_usage(space, fired_by_node).items() if not has_fired]
 
 
 def _taken_stimuli(automaton: NodeAutomaton) -> set[int]:
@@ -98,10 +98,11 @@ def _channel_usage(space: StateSpace) -> dict[str, bool]:
     }
 
 
-def _rule_usage(space: StateSpace) -> dict[str, bool]:
+def _rule_usage(space: StateSpace, fired_by_node: Sequence[Container[int]] | None = None) -> dict[str, bool]:
     """Return whether each rule statement derived a new row at any node. The keys look like "Lock.lend (lock.py:17)"."""
     fired: dict[tuple[str, int, str], bool] = {}
     for automaton in space.automata:
+        fired_rules = automaton.fired_rules if fired_by_node is None else fired_by_node[automaton.number]
         remarks = round_remarks(automaton.program)
         for number, rule in enumerate(automaton.program.rules):
             # Skip the rules that bloompy generates. They compute values such as `len(…)`, or ship rows from node to node.
@@ -112,7 +113,7 @@ def _rule_usage(space: StateSpace) -> dict[str, bool]:
             place = short_place(str(rule.span))
             remark = remarks.get((rule.label, rule.statement))
             key = rule.label, rule.statement, f"{place}, {remark}" if remark else place
-            fired[key] = fired.get(key, False) or number in automaton.fired_rules
+            fired[key] = fired.get(key, False) or number in fired_rules
     return {f"{label} ({place})": has_fired for (label, _, place), has_fired in fired.items()}
 
 
@@ -139,6 +140,6 @@ def unexpired_phrases(space: StateSpace) -> Iterator[str]:
         yield f"no row expired in {', '.join(unexpired)}"
 
 
-def _shortened(items: list[str]) -> list[str]:
+def shortened(items: list[str]) -> list[str]:
     """Return the first few items. If there are more, add their number, as in "2 others"."""
     return items if len(items) <= _MAX_NAMED else [*items[:_MAX_NAMED], counted(len(items) - _MAX_NAMED, "other")]

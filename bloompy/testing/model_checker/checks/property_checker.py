@@ -107,6 +107,10 @@ class PropertyChecker:
         readers = [*(predicate for _, predicate in predicates), *self._limits.values()]
         return [*(reader.reads for reader in readers), *(checker.reads for checker in self._invariant_checkers)]
 
+    def goal_read_sets(self) -> list[ReadSet]:
+        """Return what the causes and effects of the goals have read so far."""
+        return [predicate.reads for goal in self.goals for predicate in (goal.is_effect, goal.is_caused) if predicate is not None]
+
     def channels_of_limits(self) -> set[str]:
         """Return the channels whose messages in flight a `within` has read so far."""
         return ReadSet.union(limit.reads for limit in self._limits.values()).channels

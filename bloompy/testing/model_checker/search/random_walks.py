@@ -6,6 +6,7 @@ nothing, but a walk that fails is a true counterexample. We shorten it before we
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable, Sequence
 from random import Random
@@ -20,7 +21,7 @@ from bloompy.testing.model_checker.checks.checked_run import CheckedRun
 from bloompy.testing.model_checker.checks.property_checker import PropertyChecker
 from bloompy.testing.model_checker.description.model import BATCH, REAL_TIMERS, SHORT_HORIZON
 from bloompy.testing.model_checker.semantics.intakes import Intake, without_batches
-from bloompy.testing.model_checker.semantics.state import FAULTS, Action, Failure, State, Step
+from bloompy.testing.model_checker.semantics.state import FAULTS, Action, Failure, Run, State, Step
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 
 SHORT_WALK_STEPS = 100
@@ -36,83 +37,34 @@ _MAX_SHORTENING_STEPS = 100_000
 """Shortening a walk gives up after it has repeated this many steps."""
 
 
-class RandomWalker:
-    """Makes random walks through one model. The same seed gives the same walks.
+class Walker:
+    """What all kinds of walks share: their counts, and the shortening of a run that fails. The same seed gives the same walks.
 
     Args:
         space: the state space.
         checker: evaluates the properties.
         seed: the seed of the random choices.
-        short_walk_steps: the most steps of the shortest walks.
 
     Attributes:
         walk_count: the number of walks so far.
         step_count: the number of their steps.
-        longest: the state after each step of the longest walk.
         failure: the failure of a walk, as far as it has been shortened, or None.
     """
 
-    def __init__(self, space: StateSpace, checker: PropertyChecker, seed: int, short_walk_steps: int = SHORT_WALK_STEPS) -> None:
+    def __init__(self, space: StateSpace, checker: PropertyChecker, seed: int) -> None:
         self._space = space
         self._checker = checker
         self._random = Random(seed)
-        self._short_walk_steps = short_walk_steps
         self._starts = [state for _, state in space.initial() if state is not None]
         self._stimulus_texts = Memo(self._stimulus_text)
         self.walk_count = 0
         self.step_count = 0
-        self.longest: list[State] = []
         self.failure: Failure | None = None
 
-    def walk(self, deadline: float) -> Failure | None:
-        """Make one walk, and return its shortened failure, or None. The walk ends early when `time.monotonic()` reaches `deadline`."""
-        self.walk_count += 1
-        # `n & -n` is the greatest power of two that divides n. So each length of walks gets about the same share of all steps.
-        max_steps = self._short_walk_steps * (self.walk_count & -self.walk_count)
-        quiet_share = self._random.choice(_QUIET_SHARES) if self._space.timing is not None else 0.0
-        samples_intakes = bool(self._space.model.relaxed - {REAL_TIMERS, SHORT_HORIZON})
-        run = CheckedRun(self._space, self._checker, self._random.choice(self._starts))
-        while not run.is_over and len(run.steps) < max_steps and time.monotonic() < deadline:
-            stopping_point()
-            step = self._random_step(run.state, quiet_share, self._two_intakes) if samples_intakes else None
-            step = step or self._random_step(run.state, quiet_share, without_batches if BATCH in self._space.model.relaxed else None)
-            if step is None:
-                break
-            run.take(step)
-        self.step_count += max(1, len(run.steps))
-        if len(run.steps) > len(self.longest):
-            self.longest = [after or run.state for _, after in run.steps]
-        if run.failure is None:
-            return None
-        failure = self._shortened(run.failure)
+    def _reported(self, failure: Failure) -> Failure:
+        """Return the failure of a walk as we show it: shortened, and with a note on its origin."""
+        failure = self._shortened(failure)
         return evolve(failure, notes=(*failure.notes, "a random walk found this run, so there may be a shorter one"))
-
-    def _random_step(self, state: State, quiet_share: float, choose: Callable[[list[Intake]], list[Intake]] | None) -> Step | None:
-        """Choose an actor, and then one of its steps that change the state. Return None if no step does.
-
-        Choosing the actor first saves us from evaluating the ticks of all other nodes. `choose` is as for `StateSpace.steps_of`.
-        """
-        actors = list(range(self._space.actor_count))
-        wants_quiet = bool(quiet_share) and self._random.random() < quiet_share
-        fallback: list[Step] = []
-        while actors:
-            actor = actors.pop(self._random.randrange(len(actors)))
-            steps = [step for step in self._space.steps_of(state, actor, choose) if step[1] != state]
-            if not steps:
-                continue
-            if len(steps) > 1:
-                steps.sort(key=self._order_of)
-            if errors := [step for step in steps if step[1] is None]:
-                return self._random.choice(errors)
-            if wanted := [step for step in steps if _is_quiet(step[0])] if wants_quiet else steps:
-                return self._random.choice(wanted)
-            fallback = fallback or steps
-        return self._random.choice(fallback) if fallback else None
-
-    def _two_intakes(self, intakes: list[Intake]) -> list[Intake]:
-        """Choose one single stimulus and one batch. Evaluating the ticks of all would leave a second search no time to walk far."""
-        batches = [intake for intake in intakes if len(intake.stimuli) > 1]
-        return [self._random.choice(kind) for kind in (without_batches(intakes), batches) if kind]
 
     def _order_of(self, step: Step) -> tuple[str, list[str]]:
         """Return a key that sorts steps by their content. Message numbers would not do, because they depend on earlier searching."""
@@ -157,7 +109,75 @@ class RandomWalker:
             step = run.possible_step(action)
             if step is not None and (step[1] != run.state or action.kind == "time"):
                 run.take(step)
-        return run.failure
+        return run.failure if run.is_over else self._failure_at_rest(run.run)
+
+    def _failure_at_rest(self, run: Run) -> Failure | None:
+        """Return the failure of a run that has violated nothing so far, but goes no further. By default, there is none."""
+        return None
+
+
+class RandomWalker(Walker):
+    """Makes walks from the initial states, in which all actors have equal chances.
+
+    Args:
+        space, checker, seed: as for `Walker`.
+        short_walk_steps: the most steps of the shortest walks.
+
+    Attributes:
+        longest: the state after each step of the longest walk.
+    """
+
+    def __init__(self, space: StateSpace, checker: PropertyChecker, seed: int, short_walk_steps: int = SHORT_WALK_STEPS) -> None:
+        super().__init__(space, checker, seed)
+        self._short_walk_steps = short_walk_steps
+        self.longest: list[State] = []
+
+    def walk(self, deadline: float = math.inf) -> Failure | None:
+        """Make one walk, and return its shortened failure, or None. The walk ends early when `time.monotonic()` reaches `deadline`."""
+        self.walk_count += 1
+        # `n & -n` is the greatest power of two that divides n. So each length of walks gets about the same share of all steps.
+        max_steps = self._short_walk_steps * (self.walk_count & -self.walk_count)
+        quiet_share = self._random.choice(_QUIET_SHARES) if self._space.timing is not None else 0.0
+        samples_intakes = bool(self._space.model.relaxed - {REAL_TIMERS, SHORT_HORIZON})
+        run = CheckedRun(self._space, self._checker, self._random.choice(self._starts))
+        while not run.is_over and len(run.steps) < max_steps and time.monotonic() < deadline:
+            stopping_point()
+            step = self._random_step(run.state, quiet_share, self._two_intakes) if samples_intakes else None
+            step = step or self._random_step(run.state, quiet_share, without_batches if BATCH in self._space.model.relaxed else None)
+            if step is None:
+                break
+            run.take(step)
+        self.step_count += max(1, len(run.steps))
+        if len(run.steps) > len(self.longest):
+            self.longest = [after or run.state for _, after in run.steps]
+        return None if run.failure is None else self._reported(run.failure)
+
+    def _random_step(self, state: State, quiet_share: float, choose: Callable[[list[Intake]], list[Intake]] | None) -> Step | None:
+        """Choose an actor, and then one of its steps that change the state. Return None if no step does.
+
+        Choosing the actor first saves us from evaluating the ticks of all other nodes. `choose` is as for `StateSpace.steps_of`.
+        """
+        actors = list(range(self._space.actor_count))
+        wants_quiet = bool(quiet_share) and self._random.random() < quiet_share
+        fallback: list[Step] = []
+        while actors:
+            actor = actors.pop(self._random.randrange(len(actors)))
+            steps = [step for step in self._space.steps_of(state, actor, choose) if step[1] != state]
+            if not steps:
+                continue
+            if len(steps) > 1:
+                steps.sort(key=self._order_of)
+            if errors := [step for step in steps if step[1] is None]:
+                return self._random.choice(errors)
+            if wanted := [step for step in steps if _is_quiet(step[0])] if wants_quiet else steps:
+                return self._random.choice(wanted)
+            fallback = fallback or steps
+        return self._random.choice(fallback) if fallback else None
+
+    def _two_intakes(self, intakes: list[Intake]) -> list[Intake]:
+        """Choose one single stimulus and one batch. Evaluating the ticks of all would leave a second search no time to walk far."""
+        batches = [intake for intake in intakes if len(intake.stimuli) > 1]
+        return [self._random.choice(kind) for kind in (without_batches(intakes), batches) if kind]
 
 
 def _is_quiet(action: Action) -> bool:

@@ -23,6 +23,7 @@ from bloompy.testing.model_checker.description.deadlines import WAITERS
 from bloompy.testing.model_checker.description.model import CHANNEL_ORDER, SHORT_HORIZON, STATEFUL_PREDICATE
 from bloompy.testing.model_checker.description.properties import LIVENESS_KINDS, Property, beginning
 from bloompy.testing.model_checker.search.breadth_first import BreadthFirstSearch
+from bloompy.testing.model_checker.search.cut_rules import cut_rule_weaknesses
 from bloompy.testing.model_checker.search.liveness import LivenessVerdict
 from bloompy.testing.model_checker.semantics.clock_durations import durations_beside_clock
 from bloompy.testing.model_checker.semantics.state import State
@@ -97,7 +98,9 @@ def vacuity_doubts(search: BreadthFirstSearch, complete: bool) -> Iterator[Doubt
     weaknesses += _step_size_weaknesses(space)
     if complete:
         weaknesses += _step_weaknesses(space, has_steps=len(states) > len(initial_states))
-        weaknesses += cut_broadcast_weaknesses(space, search.checker, states[0])
+        limits = [name for name, count in search.outside_counts.items() if count]
+        # A cut broadcast also cuts off rules, and has the more exact remedy.
+        weaknesses += list(cut_broadcast_weaknesses(space, search.checker, states[0])) or cut_rule_weaknesses(space, limits)
         weaknesses += _overtaking_weaknesses(search)
         weaknesses += _stateful_predicate_weaknesses(space, states, final_states)
     if not count_properties(space) and not count_invariants(space):

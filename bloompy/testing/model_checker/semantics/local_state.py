@@ -40,6 +40,7 @@ class TickTransition:
         split_choices: if the step has split a failed tick, the choices that it made for that. See `SplitChoices`.
         ended: the timeouts of `row_timeouts.py` that end in the step.
         renewed: the timeouts that no longer wait as before, although the next state may not show that. Most have started again.
+        fired: the positions of the rules that derive a new row in the step.
     """
 
     node: int
@@ -54,6 +55,7 @@ class TickTransition:
     split_choices: tuple[int, ...] = field(default=(), eq=False)
     ended: Endings = ()
     renewed: frozenset[Wait] = frozenset()
+    fired: tuple[int, ...] = field(default=(), eq=False)
 
     kind: ClassVar[str] = "tick"
     moves_slowest: ClassVar[bool] = False

@@ -381,7 +381,6 @@ class ProgramStates:
         if self._read_tables(evaluator) != wanted.tables or self._relevant_changes(evaluator.waiting()) != wanted.pending:
             return None
         machine.step = last_batch.step
-        machine.tally().clear()  # The rows that moving has derived must not count as the work of a rule.
         return machine
 
     def _table_changes(self, current: ProgramState, wanted: ProgramState) -> dict[str, dict[Key, KeyChange]]:

@@ -66,6 +66,7 @@ class StateSpace:
         before_start: the state in which no node has started yet.
         group_committers: the numbers of the nodes that may lose the messages of several ticks in one crash. See `group_commits.py`.
         spent_counters: the indexes of those counters in a budget that some step has decreased so far.
+        on_steps: if it is not None, it gets each result of `steps_of` for a node.
 
     Raises:
         UsageError: the model names a collection that no node has, or has an `until_s` that does not fit its nodes.
@@ -103,6 +104,7 @@ class StateSpace:
             self._check_names(f"{prop.name!r} reads", prop.reads or ())
         self.initial_budget = (model.loss, model.duplication, *(crashes.times for crashes in model.crashes))
         self.spent_counters: set[int] = set()
+        self.on_steps: Callable[[list[Step]], None] | None = None
         self._computed_steps = 0
         clocks = () if self.timing is None else (0,) * self.node_count
         self.before_start = State(
@@ -247,9 +249,19 @@ class StateSpace:
         if only_messages:
             steps = [step for step in steps if max(step[0].stimuli, default=-1) >= 0]
         self._computed_steps += len(steps)
-        if automaton.script is not None:
-            return [(action, after and self._with_history(actor, state, after)) for action, after in steps]
-        return steps
+        if self.on_steps is not None:
+            self.on_steps(steps)
+        return steps if automaton.script is None else self._with_histories(state, steps)
+
+    def ticks_with(self, state: State, node: int, stimuli: Stimuli, net: Net) -> list[Step]:
+        """Return the steps of a running node that are an ordinary tick with these stimuli. `net` lacks the messages that it takes."""
+        automaton = self.automata[node]
+        steps: list[Step] = []
+        self._add_ticks(steps, state, automaton, automaton.local_states[state.locals[node]], stimuli, net)
+        return steps if automaton.script is None else self._with_histories(state, steps)
+
+    def _with_histories(self, before: State, steps: list[Step]) -> list[Step]:
+        return [(action, after and self._with_history(action.node, before, after)) for action, after in steps]
 
     def _steps_while_up(
         self,

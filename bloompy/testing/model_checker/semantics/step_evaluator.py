@@ -139,6 +139,7 @@ class StepEvaluator:
                     else:
                         longer = TickTransition(self._node.number, stimuli, before.no, None, (), follow_up.error, so_far.draw)
                     longer.ended = so_far.ended
+                    longer.fired = so_far.fired + follow_up.fired
                     longer.renewed = so_far.renewed | follow_up.renewed
                     choices = so_far.split_choices + follow_up.split_choices
                     stack.append((evolve(longer, later_draws=(*so_far.later_draws, draw), split_choices=choices), (*on_the_way, so_far)))
@@ -172,6 +173,7 @@ class StepEvaluator:
         touched: set[Wait] = set()
         try:
             tally = machine.tally()
+            tally.clear()
             ticks = self._run_ticks(machine, before, stimuli, first_batch, before.time, is_atomic, choices, ended)
             for batch, tick, sent_to_self in ticks:
                 batches.append(batch)
@@ -211,7 +213,8 @@ class StepEvaluator:
         self.sends_in_order |= sends_in_order
         self.has_follow_up_ticks |= is_atomic and len(batches) > 1
         # The evaluator's program begins with the rules of the node's program. The extra rules for soft tables come after them.
-        self.fired_rules.update(compress(tally.committed, tally.committed.values()))
+        fired = tuple(compress(tally.committed, tally.committed.values()))
+        self.fired_rules.update(fired)
         if self._node.script is not None and progress.is_waiting:
             operation = self._node.script.operations[len(progress.endings)]
             if operation.no in self._losable_requests and self._has_dropped(operation, before, batches, inbox):
@@ -227,6 +230,7 @@ class StepEvaluator:
         )
         local_no = self._numbering.intern(program_state, inbox, left, time, progress)
         transition = self._transition(stimuli, local_no, messages, draw, choices.made)
+        transition.fired = fired
         if ended or touched:
             transition.ended = ended
             transition.renewed = self._renewed(before, transition, first_batch, is_atomic, touched)
