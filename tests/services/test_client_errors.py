@@ -1,6 +1,7 @@
 """The errors of a client name what its user has written, and say what to write instead."""
 
 import asyncio
+import os
 from json import JSONDecodeError
 
 import pytest
@@ -66,3 +67,11 @@ def test_mistakes_with_a_client():
         client.bid()
     with pytest.raises(Withdrawn, match="without a node"):
         Service().wait()
+
+
+def test_a_forked_process_is_told_to_connect_again(monkeypatch):
+    with Node(Service(), "127.0.0.1:0", limits=UNRECORDED) as node, connect(Service, node.address) as client, monkeypatch.context() as patch:
+        patch.setattr(os, "getpid", os.getppid)
+        with pytest.raises(NodeStopped, match="the client of .* runs in the parent process") as caught:
+            client.bid()
+    assert "`connect` again" in caught.value.hint

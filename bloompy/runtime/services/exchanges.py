@@ -128,6 +128,8 @@ class Exchanges:
 
     def _in_clients_words(self, error: BaseException) -> BaseException:
         """Return an error of the client's node without its advice, which is about methods that a client doesn't have."""
+        if isinstance(error, NodeStopped) and "parent process" in error.message:
+            return NodeStopped(f"the client of {self.address} runs in the parent process", hint="call `connect` again after the fork")
         if isinstance(error, NodeStopped) and error.__cause__ is None:
             return NodeStopped(f"the client of {self.address} is not running", hint="use it inside the `with` block of `connect`")
         if isinstance(error, UsageError) and "call_sync" in error.message:
