@@ -8,6 +8,7 @@ from bloompy.base.source_span import Span, without_calls
 from bloompy.base.user_code.ownership import is_our_file
 from bloompy.errors import MisleadingRule, RuleError
 from bloompy.errors.base import raise_all
+from bloompy.language.compiler.operations import Operation
 from bloompy.language.compiler.rule_decorators import RuleMethod
 from bloompy.language.ir import nodes
 from bloompy.program.batching import is_server, takes_one_row, users_choice, users_requests
@@ -41,6 +42,7 @@ def check_whole_program(cls: type[ProgramClass], program: nodes.Program) -> None
     """Raise MisleadingRule for the mistakes that only the whole program shows. The stages have not run yet."""
     from bloompy.language.compiler.mistakes.endless_sends import endless_sends
     from bloompy.language.compiler.mistakes.flags import flags_tested_for_rows
+    from bloompy.language.compiler.mistakes.misleading_operations import inserts_seen_too_early, missing_returns
 
     # Only multiple inheritance brings unrelated classes together.
     if len(cls.__bases__) > 1:
@@ -58,6 +60,9 @@ def check_whole_program(cls: type[ProgramClass], program: nodes.Program) -> None
             errors += flags_tested_for_rows(program, method, program.rules if is_own else own_rules, checks_defaults=is_own)
             if is_own:
                 errors += endless_sends(program, method.rules, event_inputs)
+            if isinstance(declaration, Operation):
+                errors += inserts_seen_too_early(program, method)
+                errors += missing_returns(program, name, declaration, method) if is_own else ()
     raise_all(errors)
 
 

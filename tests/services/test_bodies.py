@@ -219,8 +219,9 @@ class Odd(Bloom):
 
     @operation
     def forgetful(self, n: int) -> int:
-        if n:
-            return n
+        match n:
+            case 1:
+                return n
 
     @operation
     def mistyped(self) -> int:

@@ -44,7 +44,14 @@ MISTAKES = {
     "@rule\ndef r(self): self.t <- (r for r in self.t if self.wait(r.k))": "wait is an operation",
     "def helper(self, k): return bool(self.wait(k=k))\n@operation\ndef f(self) -> bool: return self.helper(1)": "wait is an operation",
     "@operation\ndef f(self) -> None: return 1": "returns a value",
-    "@operation\ndef f(self) -> int:\n    for r in self.t:\n        self.t <- r\n        if r.v:\n            return 1\n    return 0": "return",
+    "@operation\ndef f(self) -> int:\n    for r in self.t:\n        self.t <- r\n        if r.v:\n            return 1\n    return 0": "two loops",
+    "@operation\ndef f(self, k: int) -> int:\n    if k:\n        return 1": "can end here without a result",
+    "@operation\ndef f(self, k: int) -> None: abs(k)": "no side effects",
+    "@operation\ndef f(self, k: int) -> bool:\n    new = k not in self.t\n    self.t <= (k, 0)\n    return new": "write self.t <+",
+    "s = scratch('k')\n@rule\ndef r(self): self.s <= ((r.k,) for r in self.t)\n"
+    "@operation\ndef f(self) -> int:\n    n = len(self.s)\n    self.t <= (0, 0)\n    return n": "would see it in self.s",
+    "@operation\ndef f(self, k: int) -> None:\n    self.t <+- (k, 0)\n    if k:\n        self.t <- (k,)": "this <- ignores the <+-",
+    "@operation\ndef f(self, n: int) -> None:\n    for k in range(n):\n        if len(self.t) < 3:\n            self.t <+ (k, 0)": "each round",
     "@operation\ndef f(self) -> int: return self.put(1, 2)": "put is an operation",
     "@operation\ndef f(self) -> None: self.put(1, 2)": "put is an operation",
     "@operation\ndef put(self, k: str, v: int) -> int: return 1": "must take the arguments",
@@ -75,6 +82,21 @@ def error_of(source):
 @pytest.mark.parametrize("body", MISTAKES)
 def test_a_mistake_is_reported_when_the_class_is_defined(body):
     assert MISTAKES[body] in error_of(START + textwrap.indent(body, "    "))
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "@operation\ndef f(self) -> int: ...",
+        "@operation(waits=True)\ndef f(self) -> int: self.t <+ (1, 1)",
+        "@operation\ndef f(self) -> int | None: self.t <+ (1, 1)",
+        "@operation\ndef f(self) -> int: self.t <+ (1, 1)\n@rule\ndef r(self): self.f.reply <~ ((c.call, 1) for c in self.f)",
+    ],
+)
+def test_an_operation_needs_no_return_if_its_answer_can_come_from_elsewhere(body):
+    names = {"__name__": "example"}
+    exec_source(START + textwrap.indent(body, "    "), names)
+    assert names["Service"]().put(1, 2) == 2
 
 
 def test_the_argument_that_decides_the_partition_has_no_default():

@@ -23,7 +23,7 @@ RANDOM = Impurity(
     "draws random numbers",
     "use self.rand, which is a new random number in [0, 1) in each tick; if you need several, hash it together with a key",
 )
-UNIQUE_NAME = Impurity(RANDOM.fault, "build unique names from self.me, self.step and a key")
+UNIQUE_NAME = Impurity(RANDOM.fault, "build unique names from a key and a counter in a table, or let the sender choose them")
 ADDRESS = Impurity("returns a different result in each process", UNIQUE_NAME.remedy)
 HASH = Impurity(ADDRESS.fault, "its result differs between processes: use zlib.crc32(…) or hashlib")
 MACHINE = Impurity("reads from its own machine", "read it in your own code, and insert the result as a row or pass it as a param")

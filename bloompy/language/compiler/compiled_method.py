@@ -30,6 +30,15 @@ class PartialBlock:
 
 
 @frozen
+class ImmediateInsert:
+    """A `<=` in an operation. `earlier_reads` has the collections that Python would read before it, each with the place of a read."""
+
+    span: Span
+    collection: str
+    earlier_reads: Mapping[str, Span]
+
+
+@frozen
 class CompiledMethod:
     """The rules of a method, and what its class must know about them.
 
@@ -42,6 +51,8 @@ class CompiledMethod:
         block_loops: the positions of the variables of the `for` blocks. They equal the spans of these loops' `Scan` clauses.
         flag_tests: the places where a collection with a single value is a condition, each with the collection's name.
         partial_blocks: the assignments that the class must check.
+        immediate_inserts: the `<=` statements of an operation, which the class must check, too.
+        open_end: a line after which an operation can end without `return` or `raise`.
     """
 
     rules: list[nodes.Rule]
@@ -52,3 +63,5 @@ class CompiledMethod:
     block_loops: tuple[Span, ...]
     flag_tests: Mapping[Span, str]
     partial_blocks: tuple[PartialBlock, ...] = ()
+    immediate_inserts: tuple[ImmediateInsert, ...] = ()
+    open_end: Span | None = None

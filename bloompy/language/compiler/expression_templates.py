@@ -16,7 +16,7 @@ from bloompy.base.syntax_trees import all_nodes
 from bloompy.errors import UnsupportedStatement
 from bloompy.language.compiler.collection_conditions import tested_operands
 from bloompy.language.compiler.query_compiler_base import QueryBindings
-from bloompy.language.ir.nodes import Condition, Expression
+from bloompy.language.ir.nodes import Condition, Expression, Python
 
 _OPERATORS: dict[type[ast.AST], str] = {
     ast.Add: "+",
@@ -94,6 +94,12 @@ class _TemplateSplitter:
         finally:
             self.query.passed_tests = outer_tests
 
+    def alternative(self, node: ast.expr, *tests: Expression) -> str:
+        """Compile a part that Python evaluates only if these tests are false. Only the subqueries of an operation depend on that."""
+        if not self.query.names.is_operation:
+            return self.part(node)
+        return self.guarded_part(node, *(Python("not _0", (test,), test.span) for test in tests))
+
     def item(self, node: ast.expr) -> str:
         """Return the hole for an item of a tuple, a list or an argument list. A starred item keeps its star: "*_0"."""
         return f"*{self.part(node.value)}" if isinstance(node, ast.Starred) else self.part(node)
@@ -109,7 +115,7 @@ class _TemplateSplitter:
             case ast.BoolOp(ast.And(), values):
                 return " and ".join([self.guarded_part(value, *self.parts) for value in values])
             case ast.BoolOp(_, values):
-                return " or ".join([self.part(value) for value in values])
+                return " or ".join([self.alternative(value, *self.parts) for value in values])
             case ast.UnaryOp(operator, operand):
                 return f"{_OPERATORS[type(operator)]}{self.part(operand)}"
             case ast.Tuple([only]):
@@ -130,7 +136,7 @@ class _TemplateSplitter:
                 condition = self.query.read(test)
                 self.guarded_part(body, condition)
                 self.parts.append(condition)
-                return f"_0 if _1 else {self.part(orelse)}"
+                return f"_0 if _1 else {self.alternative(orelse, condition)}"
             case ast.IfExp(test, body, orelse):
                 return f"{self.part(body)} if {self.part(test)} else {self.part(orelse)}"
             case ast.Subscript(value, ast.Slice() as piece):

@@ -9,11 +9,12 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterable, Iterator
 from functools import cached_property
-from types import CodeType, FunctionType
+from types import CodeType, FunctionType, UnionType
 from typing import Any
 
 from bloompy.base.source_span import Span
 from bloompy.base.syntax_trees import all_nodes
+from bloompy.base.user_code.ownership import Owner, owner_of
 from bloompy.base.user_code.variables import closure_of
 from bloompy.errors import SourceNotAvailable
 from bloompy.language.compiler.borrowed_names import object_in
@@ -99,6 +100,34 @@ def first_statement_of(scope: ClassScope, member: Any) -> Span | None:
         return None
 
     return next(filter(None, map(search, functions_of(member))), None)
+
+
+def has_raise(scope: ClassScope, callee: Any, statements: type | UnionType = ast.Raise) -> bool:
+    """Return whether a function or method of the user has a `raise`, or else one of these statements, itself or in what it calls."""
+    functions = [callee]
+    for member in functions:
+        for function in functions_of(getattr(member, "__func__", member)):
+            if owner_of(function) is not Owner.USER:
+                continue
+            if any(isinstance(node, statements) for node in nodes_of(function)):
+                return True
+            used = (scope.members.get(name) or object_in(function, name) for name in sorted(mentioned_names(function.__code__)))
+            functions += [
+                other for other in used if isinstance(other, FunctionType | staticmethod | classmethod) and other not in functions
+            ]
+    return False
+
+
+def is_only_a_check(scope: ClassScope, name: str | None, function: Any) -> bool:
+    """Return whether a call as a statement is there for its errors. `name` is that of a helper method, or None for another function.
+
+    A helper method without a result doesn't count, because its lines take the place of the call.
+    """
+    callee = scope.members.get(name or "", function)
+    if name in scope.members and functions_of(callee):
+        results = (node.value for inner in functions_of(callee) for node in nodes_of(inner) if isinstance(node, ast.Return))
+        return first_statement_of(scope, callee) is None and any(result is not None for result in results)
+    return has_raise(scope, callee, ast.Raise | ast.Assert)
 
 
 def _bare_expressions(function: FunctionType) -> list[ast.Expr]:

@@ -23,6 +23,7 @@ from bloompy.errors import DeclarationError
 from bloompy.language.compiler.rule_decorators import RuleMethod
 from bloompy.language.ir.nodes import Collection
 from bloompy.schema import Column, schema_of
+from bloompy.schema.annotations import members
 from bloompy.schema.column_parser import Resolve, resolve_type, resolver
 from bloompy.schema.row_class_columns import column_of_argument
 
@@ -92,6 +93,11 @@ class Operation[**P, R](RuleMethod):
                 message = f"the argument {parameter.name!r} of the operation {name} needs a type"
                 raise DeclarationError(message, self.span, hint=f"write it as in `{parameter.name}: str`")
         return parameters[1:]
+
+    @property
+    def may_return_none(self) -> bool:
+        """Whether the type of the result allows None."""
+        return self.result.type is Any or NoneType in members(self.result.type)
 
     def collections(self, name: str, owner: str) -> Iterator[Collection]:
         """Yield the collections that rules see. No rule has to read or fill them, so they are all optional."""

@@ -35,6 +35,7 @@ class QueryBindings(ABC):
         aggregates_allowed: True while we compile the head of a comprehension, outside any aggregate.
         clauses_so_far: the clauses of the enclosing queries, followed by the clauses of this query that are already compiled.
         passed_tests: the earlier operands of each `and`, and the test of each `… if … else …`, around the current expression.
+            In an operation, these include the negated tests before an `or` or an `else`.
         unlisted: the variables whose values these clauses do not give, such as the parameters of a lambda.
     """
 

@@ -26,14 +26,17 @@ from typing import Any, NamedTuple
 
 from attrs import frozen
 
+from bloompy.base.syntax_trees import all_nodes
 from bloompy.errors import AggregateError, UnsupportedStatement
 from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.compiler import hidden_temporaries, subquery_display_text, subquery_variable_renaming
 from bloompy.language.compiler.correlated_subquery_variables import outer_uses, substituted
+from bloompy.language.compiler.helper_methods import has_raise
 from bloompy.language.compiler.mistakes.rows_as_scalars import check_number
 from bloompy.language.compiler.mistakes.wrong_types import type_of
 from bloompy.language.compiler.query_compiler_base import QueryBindings
-from bloompy.language.compiler.support_functions import max_by, min_by
+from bloompy.language.compiler.support_functions import max_by, min_by, raised
+from bloompy.language.compiler.symbol_table import MethodNames
 from bloompy.language.ir import nodes
 from bloompy.language.ir.lookup_key_expressions import key_of, row_of
 from bloompy.language.ir.walk import free_names, walk
@@ -107,10 +110,21 @@ def read(query: QueryBindings, node: ast.Call | ast.SetComp, function: str) -> n
     if query.names.is_rewritten:
         body = _with_guards(query, body, aggregate)
     subquery = _ScalarSubquery(query, node, frozenset(outer), type_of(aggregate, query.names.collections, inner.values))
-    decorrelated = subquery.decorrelate_equalities(body, aggregate) or subquery.decorrelate_by_join(body, aggregate)
+    if query.names.is_operation and _may_refuse(query.names, comprehension):
+        # For all keys at once, it would also refuse the calls that never get here.
+        decorrelated = subquery.decorrelate_by_join(body, aggregate, is_on_demand=True)
+    else:
+        decorrelated = subquery.decorrelate_equalities(body, aggregate) or subquery.decorrelate_by_join(body, aggregate)
     result = subquery.look_up(decorrelated, _default(query, node, aggregate_name))
     # `agg.collect` gives a sorted tuple, but Python's `sorted` returns a list.
     return nodes.Python("[*_0]", (result,), span) if function == "sorted" else result
+
+
+def _may_refuse(names: MethodNames, node: ast.expr) -> bool:
+    """Return whether an expression can reach a `raise` of the user."""
+    functions = [part.func for part in all_nodes(node) if isinstance(part, ast.Call)]
+    callees = (names.scope.members.get(names.path(function) or "") or names.object_of(function) for function in functions)
+    return any(callee is raised or has_raise(names.scope, callee) for callee in callees)
 
 
 def _with_guards(query: QueryBindings, body: _Body, aggregate: nodes.Aggregate) -> _Body:
@@ -265,11 +279,12 @@ class _ScalarSubquery:
         names = free_names(expression)
         return bool(names) and self.outer.issuperset(names) and not any(isinstance(part, nodes.Lookup) for part in walk(expression))
 
-    def decorrelate_by_join(self, body: _Body, aggregate: nodes.Aggregate) -> _Decorrelated:
+    def decorrelate_by_join(self, body: _Body, aggregate: nodes.Aggregate, is_on_demand: bool = False) -> _Decorrelated:
         """Decorrelate a subquery that uses outer variables in any way.
 
         A second temporary collects every combination of the outer values that the subquery uses. It is filled by a copy of the enclosing
         query's clauses up to this point. The subquery scans this temporary first, and reads its columns instead of the outer variables.
+        With `is_on_demand`, the subquery runs only if Python would reach it, even if it uses no outer variable.
 
         Raises:
             UnsupportedStatement: the subquery is inside a lambda. Its parameters do not come from the query's clauses, so the temporary
@@ -278,6 +293,9 @@ class _ScalarSubquery:
         query = self.query
         span = self.query.span(self.node)
         text = hidden_temporaries.source_text(query.names, self.node)
+        if query.unlisted and is_on_demand:
+            message = f"{text} may raise, so an operation cannot have it inside a Python {query.inside or 'lambda'}"
+            raise UnsupportedStatement(message, span, hint="write a `for` block, or test the rows before you compute the value")
         if query.unlisted:
             raise UnsupportedStatement(
                 f"{text} can only compare names of a Python {query.inside or 'lambda'} with ==",
@@ -286,11 +304,13 @@ class _ScalarSubquery:
             )
         uses = outer_uses((body, aggregate), self.outer)
         outer_values = list(dict.fromkeys(uses))
+        values_text = ", ".join(dict.fromkeys(map(self._text, outer_values))) or "the call"
+        outer_values = outer_values or [nodes.Const(True, span)]
         column_names = hidden_temporaries.column_names(outer_values)
-        values_text = ", ".join(dict.fromkeys(map(self._text, outer_values)))
         display_name = f"{values_text} for {text}"
         # The `a` of `not (a and <subquery>)` is no clause of the query, but it protects the subquery all the same.
         guards = _guards_among(query, _passed_conditions(query), body, aggregate) if query.names.is_rewritten else []
+        guards = _passed_conditions(query) if is_on_demand else guards
         select = nodes.Select(tuple(outer_values), (*query.clauses_so_far, *guards), span)
         source = hidden_temporaries.temporary_for(
             query, display_name, hidden_temporaries.ASKED, [Column(name) for name in column_names], select
@@ -298,9 +318,10 @@ class _ScalarSubquery:
 
         row = nodes.RowVariable(query.names.fresh("asked"), source.name, span)
         fields: list[nodes.Expression] = [nodes.Field(row, name, i, span) for i, name in enumerate(column_names)]
-        replacements = list(zip(outer_values, fields, strict=True))
+        keys = list(zip(fields, outer_values, strict=True))
+        replacements = [(outer_value, field) for field, outer_value in keys if uses]
         return _Decorrelated(
-            keys=[(field, outer_value) for outer_value, field in replacements],
+            keys=keys,
             body=(nodes.Scan(row.name, source.name, span), *substituted(body, replacements)),
             aggregate=substituted(aggregate, replacements),
             key_uses=[(fields[outer_values.index(use)], use) for use in uses],

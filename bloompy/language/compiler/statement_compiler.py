@@ -27,7 +27,7 @@ from bloompy.language.compiler.column_spelling import with_declared_spelling
 from bloompy.language.compiler.comprehension_compiler import queries
 from bloompy.language.compiler.mistakes.misused_operations import check_uses_of_operations
 from bloompy.language.compiler.mistakes.statement_errors import assigned_twice_error, statement_error
-from bloompy.language.compiler.operation_bodies import as_loop_over_calls
+from bloompy.language.compiler.operation_bodies import as_loop_over_calls, open_end_of
 from bloompy.language.compiler.operations import Operation
 from bloompy.language.compiler.rule_decorators import RuleMethod
 from bloompy.language.compiler.source_lookup import function_syntax
@@ -50,6 +50,7 @@ class StatementCompiler:
         method: the decorated method.
         body: the statements of the method, without its docstring and `super().name()`.
         names: the names that the method can use. Each assignment adds one.
+        open_end: as in `CompiledMethod`.
         label: "Class.method", the name that users see for these rules.
         scope: "python.module:Class", which tells the engine where to look up the global names in these rules.
         rules: the rules compiled so far.
@@ -60,11 +61,13 @@ class StatementCompiler:
         self.method = method
         syntax = with_declared_spelling(function_syntax(method.function), scope.column_spellings)
         body = without_super_calls(without_docstring(syntax.body), method.function)
+        self.open_end = None
         if isinstance(method, Operation):
+            self.open_end = open_end_of(method, body)
             body = as_loop_over_calls(method, body)
         self.names = MethodNames(method, scope, body)
         check_syntax_is_known(self.names, body)
-        check_uses_of_operations(self.names, body, isinstance(method, Operation))
+        check_uses_of_operations(self.names, body)
         self.body = without_unpacking(self.names, body)
         if isinstance(syntax, ast.AsyncFunctionDef):
             hint = "remove `async`, because rules cannot await anything"

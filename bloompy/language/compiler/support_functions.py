@@ -12,7 +12,7 @@ from operator import itemgetter
 from typing import Any, NoReturn
 
 from bloompy.base.stable_repr import stable_repr
-from bloompy.errors import KeyConflict, RowError
+from bloompy.errors import KeyConflict, RowError, UsageError
 from bloompy.language.compiler.state_snapshots import with_state as with_state
 from bloompy.language.compiler.value_guards.calls import with_sorted_sets
 from bloompy.language.compiler.value_guards.sorted_sets import printable, sorted_if_set
@@ -160,6 +160,29 @@ def hashable(value: Any) -> Any:
     except TypeError:
         return stable_repr(printable(value))
     return value
+
+
+def evaluated(value: object) -> bool:
+    """Return True. An operation uses this as a condition, so that it evaluates a value even if it never uses it."""
+    return True
+
+
+def overlap(first: Iterable[Any], second: Iterable[Any]) -> bool:
+    """Return whether two lists have a key in common."""
+    return not set(first).isdisjoint(second)
+
+
+def repeats(lists: Iterable[Iterable[Any]]) -> bool:
+    """Return whether a key occurs twice in some lists."""
+    keys = [key for keys in lists for key in keys]
+    return len(set(keys)) < len(keys)
+
+
+def forbidden(is_true: bool, problem: str, hint: str) -> bool:
+    """Return False, or raise UsageError. Unlike a violated invariant, that error rolls the tick back even in a simulation."""
+    if is_true:
+        raise UsageError(problem, hint=hint)
+    return False
 
 
 def raised(error: BaseException | type[BaseException]) -> NoReturn:

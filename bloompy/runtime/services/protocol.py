@@ -144,7 +144,7 @@ class ServedOperation:
     @property
     def may_return_none(self) -> bool:
         """Whether the type of the result allows None."""
-        return self.declared.result.type is Any or NoneType in members(self.declared.result.type)
+        return self.declared.may_return_none
 
     def arguments_in(self, request: PlainRow) -> dict[str, Any]:
         """Return the arguments of a row of one of the `channels`, by name."""

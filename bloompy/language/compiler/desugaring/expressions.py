@@ -11,6 +11,7 @@ from bloompy.language import declarations
 from bloompy.language.compiler.condition_origins import rewritten_from
 from bloompy.language.compiler.desugaring import row_idioms
 from bloompy.language.compiler.desugaring.builtin_calls import FOLDS, BuiltinCalls
+from bloompy.language.compiler.desugaring.evaluations import with_evaluated_items
 from bloompy.language.compiler.desugaring.inlining import Inliner
 from bloompy.language.compiler.desugaring.known_arguments import as_test_for_none, literal_truth, without_stars
 from bloompy.language.compiler.desugaring.local_names import FAILED, Definition, FollowUpError, LocalNames, Unset, is_pattern, unpack
@@ -95,6 +96,8 @@ class Rewriter:
                     return self._noted(node, self._applied(call.func, *call.args))
                 if node.args and isinstance(node.args[0], ast.Name) and calls(self.names, call, *FOLDS):
                     call.args[0] = self.items(node.args[0], local)
+                if self.names.is_operation and calls(self.names, call, len):
+                    call.args = [with_evaluated_items(self.names, argument) for argument in call.args]
                 return self._idiom(self._keep_tuple_key(node, call), self.inliner.call(call, local))
             case ast.GeneratorExp() | ast.ListComp() | ast.SetComp() | ast.DictComp():
                 source = self.value(node.generators[0].iter, local)

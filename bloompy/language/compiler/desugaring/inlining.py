@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ast
 import inspect
+from collections.abc import Iterable
 from functools import partial
 from types import FunctionType
 from typing import TYPE_CHECKING, Any
@@ -16,6 +17,7 @@ from bloompy.base.syntax_trees import all_nodes, changed, without_docstring
 from bloompy.errors import ArityError, SourceNotAvailable, UnknownName, UnsupportedStatement
 from bloompy.language.compiler.borrowed_names import object_in
 from bloompy.language.compiler.desugaring.branches import branches_of
+from bloompy.language.compiler.desugaring.evaluations import evaluation_of_all
 from bloompy.language.compiler.desugaring.local_names import (
     AFTER_LOOP,
     NOT_YET,
@@ -199,13 +201,16 @@ class Inliner:
             raise UnsupportedStatement(message, names.span(at), hint=hint)
         body = self.body_of(function)
         local = LocalNames.at_start(names, body, function)
-        for name, value in self.bound_arguments(function, arguments, keywords, at).items():
+        values = self.bound_arguments(function, arguments, keywords, at)
+        for name, value in values.items():
             local.define(name, value)
         self._active.append(function)
         try:
-            return self._result(body, local, at)
+            result = self._result(body, local, at)
         finally:
             self._active.pop()
+        test = self._evaluation_of(values.values())
+        return result if test is None else self._after(test, result)
 
     def body_of(self, function: FunctionType) -> list[ast.stmt]:
         """Return the statements of a helper, ready to become part of the rule method."""
@@ -258,7 +263,8 @@ class Inliner:
                     rest = self._result(body[i + 1 :], local, at)
                     return built(self._names, "_0 if _1 else raised(AssertionError(_2))", statement, rest, holds, text)
                 case _ if assignment := local.begin_assignment(statement):
-                    self._assign(*assignment, local)
+                    if (evaluation := self._evaluation_of([self._assign(*assignment, local)])) is not None:
+                        return self._after(evaluation, self._result(body[i + 1 :], local, at))
                 case ast.For(target, source, [ast.If(test, [answer])]):
                     search = query_of(placed(ast.Constant(True), test), [ast.comprehension(target, source, [test], 0)], statement)
                     has_hit = in_each_branch(self._names, rewriter.value(search, local), partial(built, self._names, "any(_0)", statement))
@@ -266,16 +272,27 @@ class Inliner:
                     if_hit = self._result([answer], local, at)
                     return built(self._names, "_0 if _1 else _2", statement, if_hit, has_hit, self._result(body[i + 1 :], local, at))
                 case ast.If() | ast.Match():
-                    if any(isinstance(node, ast.Return | ast.Raise | ast.Assert) for node in all_nodes(statement)):
+                    # In an operation, an assignment in a branch may raise, too.
+                    exits = ast.Return | ast.Raise | ast.Assert | (ast.Call | ast.Subscript if self._names.is_operation else ast.Raise)
+                    if any(isinstance(node, exits) for node in all_nodes(statement)):
                         return self._result_of_branches(statement, body[i + 1 :], local, at)
                     self._assign_in_branches(statement, local)
         return placed(ast.Constant(None), at)
 
-    def _assign(self, targets: list[ast.expr], right_side: ast.expr, local: LocalNames) -> None:
+    def _assign(self, targets: list[ast.expr], right_side: ast.expr, local: LocalNames) -> ast.expr:
         value = self._rewriter.value(right_side, local)
         for target in targets:
             for name, part in unpack(self._names, target, value):
                 local.define(name, part)
+        return value
+
+    def _evaluation_of(self, values: Iterable[ast.expr]) -> ast.expr | None:
+        """Return the test by which an operation evaluates values that its helper may never use, or None if it needs none."""
+        return evaluation_of_all(self._names, values) if self._names.is_operation else None
+
+    def _after(self, test: ast.expr, result: ast.expr) -> ast.expr:
+        """Return an expression that evaluates a test, and then a result. Both branches are alike, so that it keeps the result's shape."""
+        return placed(ast.IfExp(test, result, result), result)
 
     def _assign_in_branches(self, statement: ast.If | ast.Match, local: LocalNames) -> None:
         for test, inner, body in reversed(branches_of(self._rewriter, statement, local)):

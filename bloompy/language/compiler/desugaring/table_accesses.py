@@ -17,7 +17,7 @@ from bloompy.language.compiler.desugaring.paths import Path, conditions_of, conj
 from bloompy.language.compiler.desugaring.shapes import calls, direct_row, has_star, is_query, shape_of
 from bloompy.language.compiler.desugaring.templates import Query, negated
 from bloompy.language.compiler.symbol_table import MethodNames
-from bloompy.language.ir.nodes import Collection
+from bloompy.language.ir.nodes import Collection, Operator
 
 
 class Read(NamedTuple):
@@ -45,7 +45,7 @@ class Change:
 
     names: MethodNames
     table: Collection
-    operator: str
+    operator: Operator
     right_side: ast.expr
     span: Span
     path: Path

@@ -11,7 +11,7 @@ from bloompy.language.compiler.symbol_table import MethodNames
 from bloompy.language.ir.program import is_operation
 
 
-def check_uses_of_operations(names: MethodNames, syntax: Iterable[ast.AST], is_in_operation: bool) -> None:
+def check_uses_of_operations(names: MethodNames, syntax: Iterable[ast.AST]) -> None:
     """Raise UnsupportedStatement for a call of an operation, except for a selection by columns over which a rule loops."""
     collections = names.scope.collections
     if not any(name.endswith(".reply") for name in collections):
@@ -27,7 +27,7 @@ def check_uses_of_operations(names: MethodNames, syntax: Iterable[ast.AST], is_i
                     "to use the result, move the code into a helper method"
                 )
             case ast.Call(function, arguments) if is_operation(name := names.path(function) or "", collections):
-                if node in looped and not arguments and not is_in_operation:
+                if node in looped and not arguments and not names.is_operation:
                     continue
                 message = f"{name} is an operation, so only clients can call it"
                 hint = f"move the shared code into a helper method; to read the calls of this tick, write `for call in self.{name}:`"

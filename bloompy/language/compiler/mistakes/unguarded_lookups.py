@@ -75,6 +75,8 @@ def check_rows(names: MethodNames, rules: Sequence[nodes.Rule], is_invariant: bo
         if rule.head and names.collections[rule.head].form == ASKED:
             continue  # It only repeats the first clauses of another rule.
         for lookup in _uncertain_lookups(names, rule.query):
+            if names.is_operation and names.collections[lookup.collection].place is None:
+                continue  # It raises MissingRow.
             query = _QueryWithoutRow(names.collections[lookup.collection], lookup, rule.head in violation_heads)
             query = evolve(query, else_conditions=names.else_conditions.get(rule.statement, ()), denied=_denied_lookups(rule))
             way = query.surprise(rule.query)

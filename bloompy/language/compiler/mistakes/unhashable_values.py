@@ -43,7 +43,7 @@ class _MutableValue:
 
 _LIST = _MutableValue("a list", "tuple({})", list)
 _SET = _MutableValue("a set", "frozenset({})", set)
-_DICT = _MutableValue("a dict", "tuple(({}).items())", dict)
+_DICT = _MutableValue("a dict", "frozendict({})", dict)
 _ITERATOR = _MutableValue("an iterator", "tuple({})")
 # The kind of value that each form of syntax creates.
 _KINDS_BY_SYNTAX: dict[type[ast.AST], _MutableValue] = {
