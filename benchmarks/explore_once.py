@@ -37,6 +37,7 @@ def main() -> None:
     if not request["numpy"]:
         sys.modules["numpy"] = None  # Now `import numpy` fails, as it does where numpy is not installed.
     model = build_model(request["model"], request["size"])
+    model.pins_states = True  # All contestants must count the same states.
     began_s = time.process_time()
     result = model.explore()
     search_s = time.process_time() - began_s

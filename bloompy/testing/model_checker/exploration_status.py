@@ -51,7 +51,7 @@ class ExplorationStatus:
         search = self._search
         if search is None or not hasattr(search, "breadth_first"):
             return None
-        failure = search.failure or search.breadth_first.failure or search.walker.failure
+        failure = search.failure or search.breadth_first.failure or search.walk_failure
         # A predicate need not expect the states of a second search, so its error there is no failure.
         if failure is None or not (self.own_states is None or failure.error is None or is_failed_check(failure.error)):
             return None

@@ -9,6 +9,7 @@ from bloompy import Bloom, channel, interface, invariant, param, periodic, rule,
 from bloompy.testing import exhaustive
 from bloompy.testing.model_checker import Model
 from bloompy.testing.model_checker.description.model import MODEL_ALLOWS
+from tests.testing.model_checker.models import bracha
 
 pytest_plugins = ["pytester"]
 
@@ -207,3 +208,10 @@ def test_pytest_prints_one_line_for_each_test_however_many_there_are(pytester):
 def test_the_decorator_has_no_other_way_to_narrow_a_search():
     own = inspect.signature(exhaustive).parameters.keys() - inspect.signature(Model.explore).parameters.keys()
     assert own == {"function", "states", "given", "skip", "options"}
+
+
+def test_the_verdict_counts_the_inputs_of_one_collection_that_never_came():
+    model = bracha.cluster(allow=["unused input", "no steps", "no properties"])
+    for address in bracha.HONEST:
+        model.input("z", "lie", (address, "initial", 0), when=lambda node: False)
+    assert "3 inputs of z.lie that never came" in str(model.explore()).splitlines()[0]

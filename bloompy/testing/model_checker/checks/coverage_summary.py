@@ -62,6 +62,11 @@ def count_invariants(space: StateSpace) -> int:
 
 def unused_inputs(space: StateSpace) -> list[str]:
     """Return a description of each input that no tick has processed successfully."""
+    return [f"the input {stimulus} at {address}" for address, stimulus in untaken_inputs(space)]
+
+
+def untaken_inputs(space: StateSpace) -> list[tuple[str, ExternalInput]]:
+    """Return these inputs themselves, each with the address of its node."""
     taken = [_taken_stimuli(automaton) for automaton in space.automata]
     # The search gives an input to only one of several interchangeable nodes. So an input counts as used if any of these nodes took it.
     # Their inputs have the same numbers.
@@ -70,7 +75,7 @@ def unused_inputs(space: StateSpace) -> list[str]:
         for node in group:
             taken[node] = taken_in_group
     return [
-        f"the input {stimulus} at {automaton.address}"
+        (automaton.address, stimulus)
         for automaton in space.automata
         for stimulus in automaton.inputs
         if isinstance(stimulus, ExternalInput) and stimulus.no not in taken[automaton.number]

@@ -7,12 +7,13 @@ The nodes, params and inputs are the scenario that the verdict is about, so it d
 from __future__ import annotations
 
 import math
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from bloompy.base.human_readable_text import counted
 from bloompy.sim.vacuity.verdict_line import Verdict
 from bloompy.testing.model_checker.checks.assumption_summary import fault_bounds
-from bloompy.testing.model_checker.checks.coverage_summary import unfired_rules, unused_inputs
+from bloompy.testing.model_checker.checks.coverage_summary import unfired_rules, untaken_inputs
 from bloompy.testing.model_checker.checks.timeout_notes import cut_timeouts, timeouts_after_horizon
 from bloompy.testing.model_checker.checks.unmodeled_features import idle_timeouts, unmodeled_features
 from bloompy.testing.model_checker.description.message_numbering import Undeliverable
@@ -142,7 +143,14 @@ def _excused_runs(space: StateSpace, limits: Sequence[str]) -> Iterator[str]:
 
 
 def _unused_parts(space: StateSpace) -> Iterator[str]:
-    yield from unused_inputs(space)
+    # A lying node has dozens of inputs for one collection, so we count those.
+    by_collection: defaultdict[tuple[str, str], list[ExternalInput]] = defaultdict(list)
+    for address, stimulus in untaken_inputs(space):
+        by_collection[address, stimulus.collection].append(stimulus)
+    for (address, collection), inputs in by_collection.items():
+        yield (
+            f"the input {inputs[0]} at {address}" if len(inputs) == 1 else f"{len(inputs)} inputs of {address}.{collection} that never came"
+        )
     match unfired_rules(space):
         case [rule]:
             yield f"the rule {rule}"

@@ -96,8 +96,13 @@ class PropertyChecker:
 
     def bounded(self, max_in_flight: int) -> PropertyChecker:
         """Return a checker with another `in_flight` that shares the caches of this one, but looks for no examples."""
-        checker = copy(self)
+        checker = self.without_examples()
         checker.max_in_flight = max_in_flight
+        return checker
+
+    def without_examples(self) -> PropertyChecker:
+        """Return a checker that shares the caches of this one, but ignores each `sometimes`."""
+        checker = copy(self)
         checker._unmet_sometimes = []
         return checker
 

@@ -90,7 +90,7 @@ class NetworkModel(Protocol):
         """Describe a slot."""
 
 
-class _BitmaskNetwork:
+class BitmaskNetwork:
     """The base of the networks that encode the messages in flight as one integer.
 
     Each message has a field of `width` bits, which begins at the bit `no * width`. The token of an arrival is the message number `no`.
@@ -109,15 +109,19 @@ class _BitmaskNetwork:
 
     def arrivals(self, net: int, node: int) -> tuple[Arrival, ...]:
         """Return all messages in flight to a node, in the order of their numbers."""
-        if self._masked_count != len(self._messages):
-            self._extend_masks()
-        to_node = net & self._receiver_masks.get(node, 0)
+        to_node = self.messages_to(net, node)
         if not to_node:
             return ()
         arrivals = self._arrivals_cache.get((node, to_node))
         if arrivals is None:
             arrivals = self._arrivals_cache[node, to_node] = tuple((no, (no,)) for no in _nonzero_fields(to_node, self.width))
         return arrivals
+
+    def messages_to(self, net: int, node: int) -> int:
+        """Return only those messages in flight that go to a node."""
+        if self._masked_count != len(self._messages):
+            self._extend_masks()
+        return net & self._receiver_masks.get(node, 0)
 
     def _extend_masks(self) -> None:
         """Add each new message of the table to the mask of its receiver."""
@@ -141,7 +145,7 @@ class _BitmaskNetwork:
         return SlotInfo(self._messages[slot].node, message=slot)
 
 
-class SetNetwork(_BitmaskNetwork):
+class SetNetwork(BitmaskNetwork):
     """A network in which a message may arrive at any time and any number of times, until it is lost. This is usual in TLA+.
 
     The messages in flight are a set, with one bit for each message.
@@ -177,7 +181,7 @@ class SetNetwork(_BitmaskNetwork):
         return _nonzero_fields(net, 1)
 
 
-class BagNetwork(_BitmaskNetwork):
+class BagNetwork(BitmaskNetwork):
     """A network in which each sent message arrives once, in any order.
 
     The messages in flight are a multiset. Each message has a counter of 16 bits for its copies.

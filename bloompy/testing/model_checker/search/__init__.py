@@ -3,6 +3,7 @@
 Begin with `model_search.py`. It combines `breadth_first.py`, `random_walks.py`, `small_bounds.py` and `liveness.py`.
 
 - `guided_walks.py` has the walks that reach deep bugs, and `guided_turns.py` gives them their share of `search_work.py`'s count.
+- `lazy/` proves models that are too large for the breadth-first search.
 - `state_packing.py` and `move_tables.py` turn a state into an integer, and a step into an addition. `lanes.py` and `edits.py` keep their
   caches small.
 - `numpy_search.py` takes over a large search. It keeps the states in `numpy_code_table.py`.

@@ -16,7 +16,7 @@ FIRST_WORK = 1_000_000
 SHARE = 0.08
 """They may add this share to the work of a search that passes."""
 
-_WORK_PER_STEP = 40
+_WORK_PER_STEP = 60
 
 _STEPS_PER_STATE_AT_LIMIT = 3
 _STATES_WITHOUT_STEPS = 50_000

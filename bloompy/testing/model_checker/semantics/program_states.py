@@ -254,6 +254,12 @@ class ProgramStates:
         self.take_back(machine, state)
         return state
 
+    def with_tables(self, before: ProgramState, tables: tuple[frozenset[PlainRow], ...], batches: tuple[TickBatch, ...]) -> ProgramState:
+        """Return the state to which some ticks lead, if they change nothing but tables. There may be no views, forms or durable rows."""
+        rows = dict(zip(self._tables, tables, strict=True))
+        state = ProgramState(tables, before.beside_tables, rows, before.durable, StateOrigin(before, batches))
+        return self._states.setdefault((tables, before.beside_tables, None), state)
+
     def _tables_after(
         self, evaluator: LookaheadEvaluator, before: ProgramState, batches: Sequence[TickBatch]
     ) -> tuple[tuple[frozenset[PlainRow], ...], Forms]:

@@ -19,7 +19,7 @@ from attrs import evolve
 from bloompy.errors import UsageError
 from bloompy.testing.model_checker.description.message_numbering import MessageTable, Undeliverable
 from bloompy.testing.model_checker.description.model import BATCH, NO_GROUP_COMMIT, ModelDescription
-from bloompy.testing.model_checker.description.network_models import MergingBagNetwork, Net, NetworkModel, network_of
+from bloompy.testing.model_checker.description.network_models import BitmaskNetwork, MergingBagNetwork, Net, NetworkModel, network_of
 from bloompy.testing.model_checker.description.properties import LIVENESS_KINDS
 from bloompy.testing.model_checker.description.stimuli import Stimuli
 from bloompy.testing.model_checker.semantics.client_operations import HistoryEvent, HistoryTable
@@ -106,6 +106,8 @@ class StateSpace:
         self.spent_counters: set[int] = set()
         self.on_steps: Callable[[list[Step]], None] | None = None
         self._computed_steps = 0
+        # By `skips_partial_sends`. The first ticks of the nodes combine, so there can be very many.
+        self._beginnings: dict[bool, Mapping[State | None, tuple[Action, ...]]] = {}
         clocks = () if self.timing is None else (0,) * self.node_count
         self.before_start = State(
             tuple(automaton.unstarted for automaton in self.automata), self.network.empty, self.initial_budget, clocks
@@ -172,6 +174,11 @@ class StateSpace:
         """Return how many messages are in flight between the nodes. Those to an address outside never arrive, so they don't count."""
         return sum(self.messages[no].node < self.node_count for no in self.network.in_flight(net))
 
+    def messages_to(self, net: Net, node: int) -> Net:
+        """Return only those messages in flight that go to a node. The network must be a "bag" or a "set" without `delay_s`."""
+        assert isinstance(self.network, BitmaskNetwork)
+        return self.network.messages_to(net, node)
+
     def tick_count(self) -> int:
         """Return how many different ticks have been evaluated so far."""
         return sum(automaton.tick_count for automaton in self.automata)
@@ -195,8 +202,13 @@ class StateSpace:
             return [(beginnings[None][-1], None)]
         return [(NonTickStep("start", -1), state) for state in beginnings]
 
-    def beginnings(self) -> dict[State | None, tuple[Action, ...]]:
+    def beginnings(self) -> Mapping[State | None, tuple[Action, ...]]:
         """Return the actions that lead to each initial state: a start, or a crash after the first tick, for each node that is not late."""
+        if self.skips_partial_sends not in self._beginnings:
+            self._beginnings[self.skips_partial_sends] = self._find_beginnings()
+        return self._beginnings[self.skips_partial_sends]
+
+    def _find_beginnings(self) -> Mapping[State | None, tuple[Action, ...]]:
         beginnings: dict[State | None, tuple[Action, ...]] = {self.before_start: ()}
         for node, member in enumerate(self.model.members):
             if not member.late:
@@ -239,19 +251,22 @@ class StateSpace:
         self._computed_steps += 1
         if actor == self.node_count:
             return list(self._time_steps(state))
-        automaton = self.automata[actor]
-        local = automaton.local_states[state.locals[actor]]
-        steps = (
-            self._steps_while_up(state, automaton, local, choose, only_messages)
-            if local.up
-            else self._steps_while_down(state, actor, local)
-        )
-        if only_messages:
-            steps = [step for step in steps if max(step[0].stimuli, default=-1) >= 0]
+        steps = self.node_steps(state, actor, choose, only_messages)
         self._computed_steps += len(steps)
         if self.on_steps is not None:
             self.on_steps(steps)
-        return steps if automaton.script is None else self._with_histories(state, steps)
+        return steps if self.automata[actor].script is None else self._with_histories(state, steps)
+
+    def node_steps(
+        self, state: State, node: int, choose: Callable[[list[Intake]], list[Intake]] | None = None, only_messages: bool = False
+    ) -> list[Step]:
+        """Return the same as `steps_of` for a node, but leave the history as it is."""
+        automaton = self.automata[node]
+        local = automaton.local_states[state.locals[node]]
+        steps = (
+            self._steps_while_up(state, automaton, local, choose, only_messages) if local.up else self._steps_while_down(state, node, local)
+        )
+        return [step for step in steps if max(step[0].stimuli, default=-1) >= 0] if only_messages else steps
 
     def ticks_with(self, state: State, node: int, stimuli: Stimuli, net: Net) -> list[Step]:
         """Return the steps of a running node that are an ordinary tick with these stimuli. `net` lacks the messages that it takes."""

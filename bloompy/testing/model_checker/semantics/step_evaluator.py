@@ -60,6 +60,7 @@ class StepEvaluator:
         has_follow_up_ticks: whether an atomic step has had more than one tick so far.
         partly_ordered: the collections whose rows some step so far has taken in only some of their possible orders.
         sends_in_order: whether a tick has sent several rows of one channel over one "fifo" link so far.
+        last_runs: the input of each tick in the last call of `outcomes`, for each time that it has run the step.
     """
 
     def __init__(
@@ -78,6 +79,7 @@ class StepEvaluator:
         self.has_follow_up_ticks = False
         self.partly_ordered: set[str] = set()
         self.sends_in_order = False
+        self.last_runs: list[list[TickBatch]] = []
         self._node = node
         self._rows = rows
         self._numbering = numbering
@@ -99,6 +101,7 @@ class StepEvaluator:
 
     def outcomes(self, local: LocalState, stimuli: Stimuli) -> tuple[TickTransition, ...]:
         """Run a step with each draw of `self.rand`, and return its different results."""
+        self.last_runs = []
         if self._is_atomic and len(self._draws) > 1:
             outcomes = tuple(self._atomic_steps_with_draws(local, stimuli))
         else:
@@ -168,6 +171,7 @@ class StepEvaluator:
         machine = self._node.program_states.machine_in(before.program_state)
         first_batch = self._rows.batch(before, stimuli, machine.step + 1, draw, before.time)
         batches: list[TickBatch] = []
+        self.last_runs.append(batches)
         inbox: tuple[Event, ...] = ()
         sends_in_order = False
         touched: set[Wait] = set()
