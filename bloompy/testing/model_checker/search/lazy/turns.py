@@ -23,7 +23,10 @@ SHARE = 0.05
 """It may add this share to the work of a plain search that passes."""
 
 MAX_FACTOR = 2
-"""With its ticks, it never does more than this many times the work of the plain search so far."""
+"""With its ticks, a turn never takes it beyond this many times the work of the plain search so far."""
+
+LAST_FACTOR = 8
+"""It gets this factor instead when the plain search has stopped at `max_states`, and the walks have found nothing."""
 
 
 class LazyTurns:
@@ -42,7 +45,7 @@ class LazyTurns:
         self._tick_count = 0
         self.proof: LazySearch | None = None
 
-    def take_turn(self, plain: SearchWork, can_pass: bool, may_go_on: Callable[[], bool]) -> None:
+    def take_turn(self, plain: SearchWork, can_pass: bool, may_go_on: Callable[[], bool], factor: int = MAX_FACTOR) -> None:
         """Go on for a share of the work of the plain search."""
         if self._has_given_up or self.proof is not None or plain.done < FIRST_WORK:
             return
@@ -57,7 +60,7 @@ class LazyTurns:
             all_work = search.work + WORK_PER_TICK * (space.tick_count() - other_ticks)
             # A pass has to evaluate our ticks anyway, unless symmetry lets it skip them.
             added_work = all_work if space.model.groups else search.work
-            return all_work < MAX_FACTOR * plain.done and (not can_pass or added_work < SHARE * least)
+            return all_work < factor * plain.done and (not can_pass or added_work < SHARE * least)
 
         try:
             if search.advance(lambda: has_work_left() and may_go_on()):
