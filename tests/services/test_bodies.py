@@ -203,7 +203,7 @@ VALUES = [
 ]
 
 
-@pytest.mark.parametrize(("kind", "value"), VALUES, ids=str)
+@pytest.mark.parametrize(("kind", "value"), VALUES, ids=[type(value).__name__ for _, value in VALUES])
 def test_arguments_defaults_and_results_keep_their_types(kind, value):
     class Echo(Bloom):
         @operation
