@@ -75,7 +75,8 @@ def node_of(tree: ast.expr, parts: tuple[Any, ...]) -> Any:
         return Const(tree.value)
     if isinstance(tree, ast.Attribute):
         return Python(f"_0.{tree.attr}", (node_of(tree.value, parts),))
-    query: Any = SimpleNamespace(read=lambda part: node_of(part, parts), passed_tests=(), names=SimpleNamespace(is_rewritten=False))
+    names = SimpleNamespace(is_rewritten=False, is_operation=False)
+    query: Any = SimpleNamespace(read=lambda part: node_of(part, parts), passed_tests=(), names=names)
     return Python(*split(tree, query))
 
 
