@@ -16,9 +16,7 @@ from bloompy.testing.fault_search.random_clients import Ask
 from bloompy.testing.model_checker import Model
 from bloompy.testing.model_checker.search import second_search
 from bloompy.testing.model_checker.semantics.assumptions import relaxed
-from bloompy.testing.model_checker.semantics.state_space import StateSpace
 from tests.testing.model_checker.models import small_races as races
-from tests.testing.model_checker.models.two_phase import two_phase
 from tests.testing.model_checker.test_reports import assert_replays
 
 
@@ -354,10 +352,6 @@ def test_an_input_may_come_with_the_first_tick(is_late):
     assert "a starts with put(n=1)" in str(counterexample)
     assert "never_too_early" in str(counterexample.report())
     assert make().replay(counterexample.token).failed
-
-
-def test_inputs_that_only_wait_for_the_first_tick_add_no_initial_states():
-    assert len(StateSpace(relaxed(two_phase(3), ["batch", "atomic"])).initial()) == 1
 
 
 @pytest.mark.slow

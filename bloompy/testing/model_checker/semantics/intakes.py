@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from bloompy.testing.model_checker.description.network_models import Net, NetworkModel
 from bloompy.testing.model_checker.description.stimuli import ExternalInput, Stimuli
-from bloompy.testing.model_checker.semantics.local_state import LocalState, TickTransition
+from bloompy.testing.model_checker.semantics.local_state import LocalState
 from bloompy.testing.model_checker.semantics.node_automaton import NodeAutomaton
 
 
@@ -115,21 +115,9 @@ def first_tick_intakes(network: NetworkModel, net: Net, automaton: NodeAutomaton
                     # The network's encoding keeps the order of the messages just where that order matters.
                     second_ticks = automaton.outcomes(started, intake.stimuli)
                     apart = [(tick.local, network.encode(automaton.number, start.messages + tick.messages)) for tick in second_ticks]
-                    ticks = (tick for tick in automaton.outcomes(down, intake.stimuli) if (tick.local, tick.sent) not in apart)
-                    if not all(_only_queues(automaton, tick, len(intake.stimuli), start) for tick in ticks):
+                    if any((tick.local, tick.sent) not in apart for tick in automaton.outcomes(down, intake.stimuli)):
                         intakes[intake] = None
     return list(in_all_orders(automaton, down, intakes))
-
-
-def _only_queues(automaton: NodeAutomaton, tick: TickTransition, stimulus_count: int, start: TickTransition) -> bool:
-    """Return whether a first tick does the same as the plain `start`, and leaves all its stimuli in the queue.
-
-    They could then just as well arrive later, unless they would get ahead of a message that the node has sent to itself.
-    """
-    started = automaton.local_states[start.local]
-    after = automaton.local_states[tick.local]
-    is_same = tick.error is None and tick.sent == start.sent and after.program_state is started.program_state
-    return is_same and not started.inbox and len(after.inbox) == stimulus_count
 
 
 def _may_come_at_start(automaton: NodeAutomaton, no: int) -> bool:
