@@ -90,6 +90,6 @@ class PickyLocks(Locks):
 
 def report_of(test):
     """Run a decorated test that fails, and return its error and its report."""
-    with pytest.raises(Exception) as error:  # noqa: PT011
+    with pytest.raises(Exception) as error:  # noqa: PT011  # Each search has its own errors, and the caller checks the text.
         test()
     return f"{error.value}\n{getattr(error.value, REPORT)}"
