@@ -250,6 +250,9 @@ def _each(around: str, prefix: str, names: str) -> dict[str, str]:
 _DECLARATIONS = "bloompy.language.declarations"
 _DESCRIPTION = "bloompy.testing.model_checker.description"
 _MODEL_METHODS = f"{_DESCRIPTION}.model.ModelDescription"
+_PROPERTY_METHODS = f"{_DESCRIPTION}.requirements.RequirementDescription"
+_WORK_METHODS = f"{_DESCRIPTION}.work.WorkDescription"
+_SERVICE_METHODS = f"{_DESCRIPTION}.services.ServiceDescription"
 
 # The samples of the names on docs/reference/core.md.
 _CORE = {
@@ -273,12 +276,14 @@ _CORE = {
     **_each(_TEST, "bloompy.testing.decorators", "random_faults lineage_driven exhaustive"),
     "bloompy.testing.text_tables.assert_rows": f"{_PATHS}\ngraph.link.insert(('a', 'b'), ('b', 'c'))\ngraph.tick()\nSAMPLE\n",
     f"{_MODEL_METHODS}.add": f"{_GOSSIP}\nmodel = Model()\nSAMPLE\n",
-    **_each(_MODEL, _MODEL_METHODS, "input crash always sometimes leads_to"),
+    f"{_MODEL_METHODS}.crash": _MODEL,
+    f"{_WORK_METHODS}.input": _MODEL,
+    **_each(_MODEL, _PROPERTY_METHODS, "always sometimes leads_to"),
     **_each(_MODEL_WITH_TIMERS, _MODEL_METHODS, "timer timeouts"),
-    **_each(f"{_ELECTION}\nassert model.explore().ok\n", _MODEL_METHODS, "eventually eventually_always"),
-    f"{_MODEL_METHODS}.client": f"{_REGISTER}\nSAMPLE\nmodel.every_history('correct', is_linearizable)\nassert model.explore().ok\n",
-    f"{_MODEL_METHODS}.add_client": f"{_OFFICE_MODEL}\nSAMPLE\nassert model.explore().ok\n",
-    f"{_MODEL_METHODS}.every_history": f"{_REGISTER}{_REGISTER_CLIENT}\nSAMPLE\nassert model.explore().ok\n",
+    **_each(f"{_ELECTION}\nassert model.explore().ok\n", _PROPERTY_METHODS, "eventually eventually_always"),
+    f"{_WORK_METHODS}.client": f"{_REGISTER}\nSAMPLE\nmodel.every_history('correct', is_linearizable)\nassert model.explore().ok\n",
+    f"{_SERVICE_METHODS}.add_client": f"{_OFFICE_MODEL}\nSAMPLE\nassert model.explore().ok\n",
+    f"{_PROPERTY_METHODS}.every_history": f"{_REGISTER}{_REGISTER_CLIENT}\nSAMPLE\nassert model.explore().ok\n",
     f"{_DESCRIPTION}.view.View": _MODEL.replace("SAMPLE", "SAMPLE\nmodel.sometimes('arrives', everyone_who_is_up_has_the_post)"),
     f"{_DESCRIPTION}.view.View.all": f"{_ELECTION}\nmodel.always('safe', at_most_one_leader)\nassert model.explore().ok\n",
     "bloompy.testing.fault_search.random_clients.Ask": f"{_REGISTER}\nSAMPLE\n{_REGISTER_CLIENT}",

@@ -1,6 +1,7 @@
 """What a test says about a cluster: its nodes, its network, what may happen, and what must be true.
 
-- `model.py` has the methods with which a test says it. Begin here.
+- `model.py` has the methods with which a test adds nodes, timers and crashes. Begin here.
+- `requirements.py` has those for properties, `work.py` those for inputs and clients, and `services.py` those for calling a service.
 - `stimuli.py` has the inputs, timers and operations of clients. `network_models.py` has the kinds of networks.
 - `properties.py` stores the properties, and `view.py` is what their predicates read.
 - `callback_errors.py` carries the errors of those predicates to the search.
