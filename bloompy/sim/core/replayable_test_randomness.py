@@ -46,6 +46,18 @@ class RandomChoices(VirtualCluster):
             if self._decisions.decide("skip", (self.operation_count,)) is None:
                 yield make(number)
 
+    def _work_began(self, number: int, source: str) -> None:
+        """Take note that a step of `operations` has begun, long after it was made. Shrinking overrides this, to learn their order.
+
+        Args:
+            number: the `operation_count` of the step.
+            source: the name of the client, or of the node and the collection that get an input.
+        """
+
+    def _listen_for_cues(self, listener: Callable[[str, str], None]) -> bool:
+        """Return whether `listener(kind, address)` will hear of good moments for work. Only a run that chooses its faults knows them."""
+        return False
+
     def _client_pause_s(self, client: str, longest_s: float) -> float:
         """Choose how long one of the `Clients` waits before its next operation. Shrinking overrides this, to keep operations in place."""
         return self.integer(0, PAUSE_STEPS) / PAUSE_STEPS * longest_s

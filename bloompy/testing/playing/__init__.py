@@ -4,6 +4,9 @@ Begin with `search.py`, which has the course of a run. It uses the other files:
 
 - `description.py` is the `model` that the test gets.
 - `timetable.py` draws the times of inputs and operations, and `workload.py` carries them out.
+- `generated_work.py` draws the work with `times=None`, and `volleys.py` releases it at faults and rare ticks.
+- `input_coverage.py` tells the verdict line what that work has covered.
+- `livelocks.py` ends a run whose messages keep causing messages.
 - `lost_inputs.py` finds the inputs that a crash has undone, so that they can come again.
 - `assumed_inputs.py` finds the goals that a run cannot expect if it leaves out inputs.
 - `views.py` shows simulated nodes as the view of a model, and `properties.py` checks the properties on that view.

@@ -21,6 +21,8 @@ _MAX_BURSTS = 4
 _BURST_SHARES = (0.001, 0.003, 0.01, 0.03, 0.1, 0.3)
 """The lengths that a burst may have, as shares of the whole time."""
 
+_GOLDEN_RATIO = (1 + 5**0.5) / 2
+
 
 def _delays_s(seed: int, overtime_s: float) -> Iterator[float]:
     """Yield a delay for each piece of work. Most delayed pieces come together, so that they can overlap."""
@@ -71,3 +73,17 @@ class Timetable:
 
     def _below(self, limit: int) -> int:
         return int(self._random() * limit)
+
+
+class EvenTimetable(Timetable):
+    """A pace at which work overlaps as little as possible. `livelocks.py` measures a protocol with it."""
+
+    def __init__(self, for_s: float) -> None:
+        super().__init__(0, for_s)
+        self._span_s = for_s * _USED_SHARE
+        self._count = 0
+
+    def _time_s(self) -> float:
+        # However many multiples of this number we take, their fractional parts are spread evenly.
+        self._count += 1
+        return round(self._count * _GOLDEN_RATIO % 1 * self._span_s, 3)

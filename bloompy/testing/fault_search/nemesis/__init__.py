@@ -16,6 +16,7 @@ Read the modules in this order:
    `declared_timeouts.py` and `timeout_lengths.py` find the timeouts of the program, which some faults must outlast.
 7. `outages.py` and `frame_delivery_faults.py` have the classes of the running faults.
    `variation_chooser.py` varies which frames share a tick, and where an fsync falls. `input_styles.py` varies the inputs of a model.
+   `cue_source.py` tells a model when to release its generated work.
    `restarted_clients.py` lets old frames reach a client that has restarted, and its servers. `request_ids.py` says which fit.
 
 All faults become ordinary decisions in the run's schedule, so replays and shrinking do not depend on this package.

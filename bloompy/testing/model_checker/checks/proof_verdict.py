@@ -1,6 +1,6 @@
 """Writes the verdict of a search without a failure: the bounds that have had an effect, and everything else that it has not checked.
 
-The nodes, params and inputs are the scenario that the verdict is about, so it doesn't repeat them.
+The nodes, params and inputs are the scenario that the verdict is about, so it repeats only a sample of generated work.
 `tests/testing/model_checker/test_verdict_line.py` fails for a new argument of a model until it is classified there.
 """
 
@@ -16,6 +16,7 @@ from bloompy.testing.model_checker.checks.assumption_summary import fault_bounds
 from bloompy.testing.model_checker.checks.coverage_summary import unfired_rules, untaken_inputs
 from bloompy.testing.model_checker.checks.timeout_notes import cut_timeouts, timeouts_after_horizon
 from bloompy.testing.model_checker.checks.unmodeled_features import idle_timeouts, unmodeled_features
+from bloompy.testing.model_checker.description.menus import sample_text
 from bloompy.testing.model_checker.description.message_numbering import Undeliverable
 from bloompy.testing.model_checker.description.properties import LIVENESS_KINDS
 from bloompy.testing.model_checker.description.stimuli import ExternalInput, TimerFiring
@@ -34,6 +35,8 @@ def proof_verdict(space: StateSpace, limits: Sequence[str], unproved: Sequence[s
     own_names = {prop.name for prop in space.model.properties}
     limits = [repr(name) if name in own_names else name for name in limits]
     bounds = [*fault_bounds(space), *limits, *_repetition_bounds(space), *_time_bounds(space)]
+    if space.model.sample:
+        bounds.insert(0, sample_text(space.model.sample, [member.address for member in space.model.members]))
     if space.model.groups:
         bounds.append("renaming")
     unchecked = [
