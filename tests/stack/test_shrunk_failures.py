@@ -27,7 +27,7 @@ def noisy_failure(test, faults):
 
 def shrunk_faults(test, failure, runs):
     """Return the faults that shrinking leaves, and check that their token repeats the failure."""
-    outcome = shrink(test, failure, runs=runs, time_limit_s=1e6).outcome
+    outcome = shrink(test, failure, runs=runs).outcome
     outcome.sim.close()
     assert type(outcome.sim) is Simulation
     repeated = replay(test, outcome.word, options=OPTIONS)

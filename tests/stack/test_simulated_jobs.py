@@ -155,7 +155,7 @@ def test_a_failure_shrinks_and_its_token_repeats_it():
     outcomes = (run_once(no_attempt_is_lost, seed=seed, faults=faults, options={"pool": POOL}) for seed in range(30))
     failure = next(outcome for outcome in outcomes if outcome.failed and len(outcome.schedule) > 1)
     assert replay(no_attempt_is_lost, failure.word).sim.trace.digest == failure.sim.trace.digest
-    smallest = shrink(no_attempt_is_lost, failure, runs=15, time_limit_s=600).outcome
+    smallest = shrink(no_attempt_is_lost, failure, runs=15).outcome
     assert [decision.kind for decision in smallest.schedule.decisions] == ["crash"]
     assert "tasktracker1 crashes" in smallest._repr_html_()
 

@@ -46,7 +46,7 @@ def test_a_failure_shrinks_and_its_token_repeats_it():
     outcomes = (run_once(no_replica_restarts, seed=seed, faults=Faults.mix(crashes=3), options={"pool": POOL}) for seed in range(20))
     failure = next(outcome for outcome in outcomes if outcome.failed and len(outcome.schedule) > 1)
     assert replay(no_replica_restarts, failure.word).sim.trace.digest == failure.sim.trace.digest
-    smallest = shrink(no_replica_restarts, failure, runs=25, time_limit_s=600).outcome
+    smallest = shrink(no_replica_restarts, failure, runs=25).outcome
     assert [decision.kind for decision in smallest.schedule.decisions if decision.kind != "skip"] == ["crash"]
     assert "replica1 crashes" in smallest._repr_html_()
 

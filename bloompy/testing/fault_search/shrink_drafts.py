@@ -23,12 +23,14 @@ class Aim(NamedTuple):
         lead_s: a frame also counts if it is sent this much earlier.
         channels: a frame counts only if it has messages of exactly these channels.
         rank: how many to let pass first, because several have the same time.
+        is_exact: whether the fault is dropped if its frame doesn't come by `time_s`, instead of hitting a later one.
     """
 
     time_s: float
     lead_s: float
     channels: tuple[str, ...]
     rank: int
+    is_exact: bool = False
 
 
 @frozen
@@ -129,6 +131,13 @@ class Turn(NamedTuple):
     operation: int | None
 
 
+class Beginning(NamedTuple):
+    """When an input or an operation of a model has begun. `source` names its client, or the node and the collection that it is for."""
+
+    time_s: float
+    source: str
+
+
 @frozen(kw_only=True)
 class Draft:
     """The faults and the workload of a run.
@@ -140,6 +149,8 @@ class Draft:
         turns: when each of the `Clients` begins its operations.
         operations: for each operation that has run, its start and the time at which the test asked for the next one.
         unreached: the operations that would have followed if the run had gone on.
+        beginnings: a model makes all its operations at time 0, and begins them later. This has those that have begun, in that order.
+        due_times: the times for which these operations wait. One that is missing has the time that it had in the original run.
     """
 
     faults: tuple[Fault, ...]
@@ -148,12 +159,25 @@ class Draft:
     turns: tuple[Turn, ...] = ()
     operations: Mapping[int, tuple[float, float]] = field(factory=dict)
     unreached: Collection[int] = ()
+    beginnings: Mapping[int, Beginning] = field(factory=dict)
+    due_times: Mapping[int, float] = field(factory=dict)
 
     @property
     def identity(self) -> str:
         """A text that two drafts share only if they give the same run."""
         draws = [(*place, draw.value, draw.option) for place, draw in self.draws.items()]
-        return repr((self.faults, sorted(self.skipped), draws, self.turns))
+        return repr((self.faults, sorted(self.skipped), draws, self.turns, sorted(self.due_times.items())))
+
+    @property
+    def operations_by_time(self) -> list[int]:
+        """The numbers of the operations in the order in which they have begun. Those that never began come last."""
+        return list(dict.fromkeys([*self.beginnings, *self.operations]))
+
+    @property
+    def sources(self) -> dict[int, str]:
+        """The client or the input that each operation belongs to, if that is known."""
+        clients = {turn.operation: turn.client for turn in self.turns if turn.operation is not None}
+        return clients | {number: beginning.source for number, beginning in self.beginnings.items()}
 
     def with_faults(self, faults: Iterable[Fault]) -> Draft:
         """Return this draft with other faults."""
@@ -167,6 +191,19 @@ class Draft:
     def without_aims(self) -> Draft:
         """Return a draft whose faults hit the frames, ticks and fsyncs with the same numbers as before, whenever these happen."""
         return self.with_faults(Fault(fault.decision) for fault in self.faults)
+
+    def pinned(self) -> Draft:
+        """Return a draft of a model in which leaving out operations disturbs the others as little as possible.
+
+        An operation that had to wait for an earlier one would otherwise begin sooner, and miss its faults. And the faults of a frame that
+        is no longer sent would hit the frames of the next operation.
+        """
+
+        def exact(fault: Fault) -> Fault:
+            return evolve(fault, aim=fault.aim._replace(is_exact=True)) if fault.aim is not None and fault.aim.channels else fault
+
+        due_times = {number: beginning.time_s for number, beginning in self.beginnings.items()}
+        return evolve(self, faults=tuple(map(exact, self.faults)), due_times={**self.due_times, **due_times})
 
     def without_pauses(self) -> Draft:
         """Return a draft in which the `Clients` do not wait between operations, and the test's random integers are as low as possible."""
@@ -199,6 +236,8 @@ class Draft:
     def cutting(self, operations: Collection[int]) -> Draft:
         """Return this draft without some operations and the time that they took. Faults move up, and lose that part of their length."""
         gaps = [self.operations[number] for number in operations]
+        if all(start_s == end_s for start_s, end_s in gaps):
+            return self.skipping(operations)
 
         def moved_up(time_s: float) -> float:
             return time_s - sum(min(end_s, time_s) - start_s for start_s, end_s in gaps if start_s < time_s)

@@ -5,18 +5,20 @@ It records an ordinary schedule, so any simulation can repeat the run.
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from random import Random
 from typing import Any
 
-from bloompy.sim.clock import CallQueue
+from bloompy.errors import SimulationError
+from bloompy.sim.clock import Call, CallQueue
 from bloompy.sim.core.replayable_test_randomness import PAUSE_STEPS
 from bloompy.sim.network import Link, SimFrame
 from bloompy.sim.node import SimNode
 from bloompy.sim.schedule import TIMED_KINDS, Decision, DecisionLog, Point, Schedule, is_change
 from bloompy.sim.simulation import Simulation
-from bloompy.testing.fault_search.shrink_drafts import Aim, Draft, Draw, DrawPlace, Fault, Turn
+from bloompy.testing.fault_search.shrink_drafts import Aim, Beginning, Draft, Draw, DrawPlace, Fault, Turn
 
 type _Series = tuple[str, Point]
 """A kind of fault and a point without its number, such as all chances to lose a frame from a to b."""
@@ -35,8 +37,8 @@ _MAX_NAMED_OPTIONS = 1_000
 
 
 def is_numbered(decision: Decision) -> bool:
-    """Return whether the point of a decision ends in the number of a frame, tick, fsync or restart."""
-    return decision.kind not in TIMED_KINDS and len(decision.at) > 1 and isinstance(decision.at[-1], int)
+    """Return whether a decision is a fault whose point ends in the number of a frame, tick, fsync or restart."""
+    return is_change(decision) and decision.kind not in TIMED_KINDS and len(decision.at) > 1 and isinstance(decision.at[-1], int)
 
 
 class _AimingLog(DecisionLog):
@@ -101,7 +103,8 @@ class _AimingLog(DecisionLog):
         waiting = self._waiting[series]
         due = []
         for position, (decision, aim) in enumerate(waiting):
-            if aim.channels == here.channels and here.time_s >= aim.time_s - aim.lead_s - _ROUNDING_S:
+            is_too_late = aim.is_exact and here.time_s > aim.time_s + _ROUNDING_S
+            if aim.channels == here.channels and here.time_s >= aim.time_s - aim.lead_s - _ROUNDING_S and not is_too_late:
                 if aim.rank:
                     waiting[position] = (decision, aim._replace(rank=aim.rank - 1))
                 else:
@@ -118,10 +121,16 @@ class DraftSimulation(Simulation):
     With a draft, it takes only the settings of a played model from its schedule, because these belong to the test.
 
     Whatever the draft says, each choice stays within the limits that the test gives for it.
+
+    Attributes:
+        is_given_up: whether the run has had more than `max_events` events, and was therefore made to fail.
     """
 
-    def __init__(self, draft: Draft | None, seed: int, **options: Any) -> None:
+    def __init__(self, draft: Draft | None, seed: int, *, max_events: float = math.inf, **options: Any) -> None:
         self._draft = draft
+        self._max_events = max_events
+        self.is_given_up = False
+        self._beginnings: dict[int, Beginning] = {}
         self._current_operation = 0
         self._last_operation = 0
         self._operation_times: dict[int, tuple[float, float]] = {}
@@ -139,7 +148,9 @@ class DraftSimulation(Simulation):
             faults = self._draft.faults
             skips = [Decision("skip", (number,), True) for number in sorted(self._draft.skipped)]
             settings = [decision for decision in schedule.decisions if decision.kind == "play"]
-            schedule = Schedule((*(fault.decision for fault in faults), *skips, *settings))
+            # These come last, so that they replace the original times.
+            due_times = [Decision("play", ("due", number), time_s) for number, time_s in self._draft.due_times.items()]
+            schedule = Schedule((*(fault.decision for fault in faults), *skips, *settings, *due_times))
         self._aiming = _AimingLog(schedule, faults, self.agenda)
         return self._aiming
 
@@ -147,6 +158,7 @@ class DraftSimulation(Simulation):
         """Return the run so far as a draft."""
         decisions = self.schedule.decisions
         faults = [Fault(decision, self._aiming.aims.get((decision.kind, decision.at))) for decision in decisions if is_change(decision)]
+        due = [decision for decision in decisions if decision.kind == "play" and decision.at[0] == "due"]
         return Draft(
             faults=tuple(faults),
             skipped=frozenset(int(decision.at[0]) for decision in decisions if decision.kind == "skip"),
@@ -154,9 +166,22 @@ class DraftSimulation(Simulation):
             turns=tuple(self._turns),
             operations=self._operation_times,
             unreached=range(self.operation_count + 1, self._last_operation + 1)[:_MAX_UNREACHED],
+            beginnings=self._beginnings,
+            due_times={int(decision.at[1]): decision.value for decision in due},
         )
 
+    def _run_event(self, call: Call) -> None:
+        super()._run_event(call)
+        if self._event_count > self._max_events:
+            # A cluster needs further events to stop. If the test catches the error and goes on instead, it gets another one later.
+            self._max_events *= 2
+            self.is_given_up = True
+            self.fail(SimulationError("shrinking has given up this run", hint="it is much longer than the run that failed"), None)
+
     # -- operations
+
+    def _work_began(self, number: int, source: str) -> None:
+        self._beginnings.setdefault(number, Beginning(self.now, source))
 
     def operations[T](self, count: int, make: Callable[[int], T]) -> Iterator[T]:
         def begin(index: int) -> tuple[int, T]:

@@ -4,14 +4,15 @@ The smaller run has fewer faults, fewer steps of the test and simpler random cho
 
 This is delta debugging (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input", TSE 2002), followed by a short random
 search. Both edit the run as a draft (`shrink_drafts.py`), in which leaving out one part does not change the meaning of the others.
-That does not hold in a cluster, so its failure first gets a search that adds faults to a run without any (`shrink_from_below.py`).
+A long workload is bisected first (`shrink_workload.py`), and counted work limits the whole (`shrink_budget.py`).
+Drafts are less reliable in a cluster, so its failure first gets a search that adds faults to a run without any (`shrink_from_below.py`).
 """
 
 from __future__ import annotations
 
+import math
 import time
-from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import combinations, islice
 from random import Random
@@ -23,17 +24,26 @@ from bloompy.base.human_readable_text import counted
 from bloompy.base.interrupts import InterruptHold, stopping_point, uninterrupted
 from bloompy.base.notebook_cells import print_as_text
 from bloompy.base.plain_text import fitted_to_stdout
-from bloompy.base.progress_line import ProgressLine
 from bloompy.base.runner_signals import is_timeout, keeping_failure
-from bloompy.errors import NoProgress
-from bloompy.sim.schedule import Decision, is_change
-from bloompy.testing.fault_search.running import IS_DECORATOR_RUNNING, Outcome, Test, run_in, run_once, traced
+from bloompy.sim.schedule import is_change
+from bloompy.testing.fault_search.running import IS_DECORATOR_RUNNING, Outcome, Test, run_once, traced
+from bloompy.testing.fault_search.shrink_attempts import (
+    Attempts,
+    ShrinkLimitReached,
+    Weight,
+    chunks,
+    fault_count,
+    operation_count,
+    point_number,
+    weight,
+)
+from bloompy.testing.fault_search.shrink_budget import ShrinkBudget
 from bloompy.testing.fault_search.shrink_candidates import candidates, complexity
 from bloompy.testing.fault_search.shrink_drafts import Draft, DrawPlace, Fault
-from bloompy.testing.fault_search.shrink_limits import FaultLimits
 from bloompy.testing.fault_search.shrink_merging import merged_drafts
 from bloompy.testing.fault_search.shrink_mutations import mutated
 from bloompy.testing.fault_search.shrink_simulation import DraftSimulation, is_numbered
+from bloompy.testing.fault_search.shrink_workload import bisect_workload, leave_out_operations, thin_out_workload
 
 # Every campaign imports this module, but only a failure needs timelines and the groups that they import. So the methods import them late.
 if TYPE_CHECKING:
@@ -52,8 +62,8 @@ ORDER = (
 RUNS = 2_000
 """How many runs shrinking makes at most, by default."""
 
-TIME_LIMIT_S = 30.0
-"""How many seconds shrinking takes at most, by default."""
+TIME_LIMIT_S = math.inf
+"""By default, the clock doesn't limit shrinking, so that its result is the same on every machine."""
 
 FEW_FAULTS = 3
 """A failure with more faults gets extra effort: shrinking searches a cluster's from below, and a campaign also tries other seeds."""
@@ -76,15 +86,6 @@ _MAX_DRAWS_TO_LOWER = 6
 _MUTATIONS_PER_PART = 12
 _MAX_MUTATIONS = 48
 """The random search gives up after so many edits in a row without success: for each fault and operation, and at most."""
-
-_SMALL_OVERHANG_S = 0.01
-"""In a shrunk run, a pause or a delay may continue for this long after the test has ended the faults.
-
-It may continue for longer only if a fault of the original run did so too.
-"""
-
-# The size of a failing run. The function `weight` explains the five numbers.
-type Weight = tuple[int, int, int, float, int]
 
 
 @frozen(kw_only=True, eq=False)
@@ -113,7 +114,7 @@ class Shrunk:
 
     @property
     def _summary(self) -> str:
-        """A sentence that says what shrinking did, or "" if it has finished without removing a fault."""
+        """A sentence that says what shrinking did, or "" if it has finished without removing a fault or an operation."""
         stopper = "Ctrl-C" if self.timeout is None else "pytest-timeout"
         is_stopped = self.interrupted or self.timeout is not None
         if is_stopped and not self.runs:
@@ -126,7 +127,9 @@ class Shrunk:
         after = fault_count(self.outcome)
         effort = f"{counted(self.runs, 'run')} ({self.seconds:.2g} s)"
         if self.complete:
-            return f"Shrinking reduced {counted(before, 'fault')} to {after} in {effort}." if after != before else ""
+            sizes = ("fault", before, after), ("operation", operation_count(self.before), operation_count(self.outcome))
+            gains = [f"{counted(old, noun)} to {new}" for noun, old, new in sizes if new < old]
+            return f"Shrinking reduced {' and '.join(gains)} in {effort}." if gains else ""
         end = f"was stopped by {stopper}" if is_stopped else "reached its limit"
         return f"Shrinking {end} after {effort}, with {after} of {counted(before, 'fault')} left."
 
@@ -140,15 +143,6 @@ class Shrunk:
         return self.outcome._card(f"This is the run with seed {self.outcome.plan.seed}.", self._summary)
 
 
-def fault_count(outcome: Outcome) -> int:
-    """Return how many decisions of a run change the network or a node. The test's own choices do not count."""
-    return sum(map(is_change, outcome.schedule.decisions))
-
-
-class _ShrinkLimitReached(Exception):
-    """Shrinking has used up its runs or its time."""
-
-
 def shrink(test: Test, outcome: Outcome, *, runs: int = RUNS, time_limit_s: float = TIME_LIMIT_S) -> Shrunk:
     """Shrink a failing run, and return the smallest run that fails in the same way.
 
@@ -159,11 +153,20 @@ def shrink(test: Test, outcome: Outcome, *, runs: int = RUNS, time_limit_s: floa
     Args:
         test: the test that failed.
         outcome: the failing run.
-        runs: how many runs to try at most.
-        time_limit_s: how many seconds to take at most.
+        runs: how many runs to try at most. Long runs end shrinking sooner, because it also counts their ticks and messages.
+        time_limit_s: how many seconds to take at most. If this limit is reached, the result depends on the speed of your machine.
     """
+    return shrink_within(test, outcome, runs, ShrinkBudget(time_limit_s))
+
+
+def shrink_within(test: Test, outcome: Outcome, runs: int, budget: ShrinkBudget) -> Shrunk:
+    """Shrink a failing run as `shrink` does, with a budget that several failures may share."""
+    from bloompy.testing.fault_search.shrink_timeline import TimelineSimulation, has_cluster
+
     start = time.monotonic()
-    shrinker = _Shrinker(test, outcome, runs, start + time_limit_s)
+    attempts = Attempts(test, outcome, runs, budget)
+    if has_cluster(outcome.sim) and fault_count(outcome) > FEW_FAULTS:
+        attempts.simulation = TimelineSimulation  # The search from below needs the timeline of the best run.
     complete = False
     interrupted = False
     traced_best = None
@@ -171,15 +174,15 @@ def shrink(test: Test, outcome: Outcome, *, runs: int = RUNS, time_limit_s: floa
     try:
         with InterruptHold(is_atomic=False), keeping_failure():
             try:
-                with shrinker.progress:
-                    if shrinker.repeats():
-                        shrinker.improve()
+                with attempts.progress:
+                    if attempts.repeats():
+                        _Shrinker(attempts).improve()
                 complete = True
-            except _ShrinkLimitReached:
+            except ShrinkLimitReached:
                 pass
             except KeyboardInterrupt:
                 interrupted = True
-            traced_best = traced(test, outcome) if shrinker.best is None else _replayed(test, shrinker.best)
+            traced_best = traced(test, outcome) if attempts.best is None else _replayed(test, attempts.best)
             stopping_point()
     except KeyboardInterrupt:  # A forced interrupt skips the trace, but keeps the result. The caller must learn of any interrupt.
         interrupted = True
@@ -187,15 +190,15 @@ def shrink(test: Test, outcome: Outcome, *, runs: int = RUNS, time_limit_s: floa
         if not is_timeout(error):
             raise
         timeout = error
-        if shrinker.best is not None and weight(shrinker.best) >= weight(outcome):
+        if attempts.best is not None and weight(attempts.best) >= weight(outcome):
             traced_best = outcome  # No run may record a trace now, and the original may have one.
     shrunk = Shrunk(
-        outcome=traced_best or shrinker.best or outcome,
+        outcome=traced_best or attempts.best or outcome,
         before=outcome,
-        runs=shrinker.runs,
+        runs=attempts.runs,
         seconds=time.monotonic() - start,
         complete=complete,
-        repeats=shrinker.best is not None or not complete,
+        repeats=attempts.best is not None or not complete,
         interrupted=interrupted,
     )
     return shrunk if timeout is None else stopped_by_timeout(shrunk, timeout)
@@ -221,74 +224,41 @@ def _replayed(test: Test, outcome: Outcome) -> Outcome:
     return repeated if repeated.kind == outcome.kind else outcome
 
 
-def _chunks[T](remaining: Callable[[], Sequence[T]]) -> Iterator[Sequence[T]]:
-    """Yield parts of a list that gets shorter meanwhile: halves, then quarters, and so on down to single items. The latest comes first."""
-    size = (len(remaining()) + 1) // 2
-    while size:
-        end = len(remaining())
-        while (end := min(end, len(remaining()))) > 0:
-            yield remaining()[max(end - size, 0) : end]
-            end -= size
-        size //= 2
-
-
 class _Shrinker:
-    """Shrinks one failing run. Call `repeats` first, and call `improve` only if the failure repeats.
+    """Shrinks a failure that has been repeated.
 
-    Each *pass* proposes edited copies of the best run's draft. `_attempt` runs each copy, and keeps it if it is smaller and still fails.
+    Each *pass* proposes edited copies of the best run's draft. `Attempts` runs each copy, and keeps it if it is smaller and still fails.
     The passes use these terms:
 
     - A *fault* is a decision that changes the network or a node (`is_change`).
     - A *draw* is a random choice of the test. Its simplest value is 0.
     - An *operation* is a step of `sim.operations`.
-
-    Attributes:
-        best: the smallest failing run so far, or None until the failure has been repeated.
-        runs: the number of runs so far.
-        progress: the line that shows how far shrinking has come. The caller enters it.
     """
 
-    _draft: Draft  # The best run. It changes with each successful attempt, even in the middle of a pass.
-    _limits: FaultLimits
+    def __init__(self, attempts: Attempts) -> None:
+        self._attempts = attempts
+        self._attempt = attempts.attempt
+        self._limits = attempts.limits
 
-    def __init__(self, test: Test, outcome: Outcome, max_runs: int, deadline: float) -> None:
-        self._test = test
-        self._original = outcome
-        self._max_runs = max_runs
-        self._deadline = deadline
-        # `trace=False` means the same as the default: runs keep no trace unless the test reads it.
-        options = {name: value for name, value in outcome.plan.options.items() if name != "trace" or value}
-        # The schedule has all faults and delays, so the attempts need neither random faults nor a random order.
-        self._plan = evolve(outcome.plan, faults=None, order="latency", options=options, untraced="trace" not in options)
-        self._tried_drafts: set[str] = set()
-        self._misses_goal: dict[str, bool] = {}  # The answers of `_fails_by_omission`, by the identity of the draft without faults.
-        self.best: Outcome | None = None
-        self.runs = 0
-        self.progress = ProgressLine("shrinking a failing run", self._status)
-
-    def _status(self) -> str:
-        return f"{counted(self.runs, 'run')}, {counted(fault_count(self.best or self._original), 'fault')} left"
-
-    def repeats(self) -> bool:
-        """Replay the original schedule, and return whether it fails in the same way. If so, this run becomes `best`."""
-        from bloompy.testing.fault_search.shrink_timeline import TimelineSimulation, has_cluster
-
-        needs_timeline = has_cluster(self._original.sim) and fault_count(self._original) > FEW_FAULTS
-        outcome, draft = self._run(None, TimelineSimulation if needs_timeline else DraftSimulation)
-        if outcome.kind != self._original.kind:
-            outcome.sim.close()
-            return False
-        self._limits = FaultLimits(self._original, draft.faults)
-        self._keep(outcome, draft)
-        return True
+    @property
+    def _draft(self) -> Draft:
+        return self._attempts.draft
 
     def improve(self) -> None:
         """Leave out as much as possible, and simplify the rest. The most useful passes come first, because a limit may end shrinking."""
-        removals = (self._leave_out_faults, self._merge_faults, self._keep_one_fault, self._leave_out_operations, self._leave_out_pairs)
+        attempts = self._attempts
+        operations = partial(leave_out_operations, attempts)
+        removals = (self._leave_out_faults, self._merge_faults, self._keep_one_fault, operations, self._leave_out_pairs)
+        # The whole workload has the best chance to fail without faults. The search from below makes this attempt itself.
+        if attempts.simulation is DraftSimulation:
+            self._attempt(self._draft.with_faults(()))
+        bisect_workload(attempts)
         from_below = self._attempts_from_below()
+        attempts.simulation = DraftSimulation
         self._add_faults(from_below)
         self._leave_out_kinds()
         self._add_faults(from_below)
+        thin_out_workload(attempts)
         self._repeat(*removals, self._simplify_faults)
         self._search_at_random()
         self._repeat(self._move_faults_earlier, self._simplify_draws, self._simplify_faults, *removals)
@@ -304,31 +274,32 @@ class _Shrinker:
     # -- the search from below
 
     def _attempts_from_below(self) -> Iterator[None]:
-        """Return an iterator that makes one attempt for each item. It is empty unless the original run has a timeline."""
+        """Return an iterator that makes one attempt for each item. It is empty unless the best run has a timeline."""
         from bloompy.testing.fault_search.shrink_from_below import SearchFromBelow
         from bloompy.testing.fault_search.shrink_timeline import TimelineSimulation
 
-        assert self.best is not None
-        if not isinstance(self.best.sim, TimelineSimulation) or not self.best.sim.timeline.events:
+        best = self._attempts.best
+        assert best is not None
+        if not isinstance(best.sim, TimelineSimulation) or not best.sim.timeline.events:
             return iter(())
-        return SearchFromBelow(self._draft, self.best.sim.timeline, self._limits, self._timeline_of).attempts()
+        return SearchFromBelow(self._draft, best.sim.timeline, self._limits, self._timeline_of).attempts()
 
-    def _add_faults(self, attempts: Iterator[None]) -> None:
+    def _add_faults(self, search: Iterator[None]) -> None:
         """Search from below, if many faults are left. After a success with several faults, briefly look for one with fewer."""
-        before = self.best
-        if len(self._draft.faults) > FEW_FAULTS and any(self.best is not before for _ in islice(attempts, _ATTEMPTS_FROM_BELOW)):
+        before = self._attempts.best
+        if len(self._draft.faults) > FEW_FAULTS and any(self._attempts.best is not before for _ in islice(search, _ATTEMPTS_FROM_BELOW)):
             for _ in range(_ATTEMPTS_AFTER_SUCCESS):
                 if len(self._draft.faults) > 1:
-                    next(attempts, None)
+                    next(search, None)
 
     def _timeline_of(self, draft: Draft) -> RunTimeline | None:
         """Attempt a draft whose faults have exact points. Return its timeline, or None if it has not run."""
         from bloompy.testing.fault_search.shrink_timeline import TimelineSimulation
 
-        self._check_limits()  # The search may propose many drafts in a row that do not run.
+        self._attempts.check_limits()  # The search may propose many drafts in a row that do not run.
         if len(draft.faults) >= len(self._draft.faults) or not self._limits.allow(draft):
             return None
-        outcome = self._outcome_of(draft.without_aims(), TimelineSimulation)
+        outcome = self._attempts.outcome_of(draft.without_aims(), TimelineSimulation)
         return None if outcome is None else cast(TimelineSimulation, outcome.sim).timeline
 
     # -- passes that leave something out
@@ -348,7 +319,7 @@ class _Shrinker:
     def _leave_out_faults(self) -> None:
         """Try to leave out some faults of each kind. The other faults keep their times, or else the numbers of their frames and ticks."""
         for kind in ORDER:
-            for chunk in _chunks(partial(self._faults_of, kind)):
+            for chunk in chunks(partial(self._faults_of, kind)):
                 draft = self._draft.replacing(chunk)
                 if not self._attempt(draft):
                     self._attempt(draft.without_aims())
@@ -360,8 +331,9 @@ class _Shrinker:
 
     def _merge_faults(self) -> None:
         """Try to replace several faults by one. Stop at the first success."""
-        assert self.best is not None
-        any(map(self._attempt, merged_drafts(self._draft, self.best.sim.members, self.best.sim.now)))
+        best = self._attempts.best
+        assert best is not None
+        any(map(self._attempt, merged_drafts(self._draft, best.sim.members, best.sim.now)))
 
     def _keep_one_fault(self) -> None:
         """Try each fault alone, also at earlier points, in a run without pauses. The others may only have made operations overlap."""
@@ -369,14 +341,6 @@ class _Shrinker:
             hurried = self._draft.without_pauses().without_aims()
             singles = [single for fault in hurried.faults for single in (fault, *self._at_earlier_points(fault))]
             any(self._attempt(hurried.with_faults([single])) for single in singles)
-
-    def _leave_out_operations(self) -> None:
-        """Try to leave out some operations. The faults move up with the later operations, or else keep their times."""
-        for chunk in _chunks(lambda: list(self._draft.operations)):
-            drafts = [self._draft.cutting(chunk), self._draft.skipping(chunk)]
-            if len(chunk) == 1:
-                drafts.append(self._draft.absorbing(chunk[0]))
-            any(map(self._attempt, drafts))
 
     def _search_at_random(self) -> None:
         """Try random edits until many in a row have not helped. One fault and two operations are small enough."""
@@ -395,7 +359,7 @@ class _Shrinker:
 
     def _at_earlier_points(self, fault: Fault) -> Iterator[Fault]:
         if is_numbered(fault.decision):
-            own_number = _point_number(fault.decision)
+            own_number = point_number(fault.decision)
             occupied = {other.decision.at for other in self._faults_of(fault.kind)}
             for number in (*range(1, _EARLIEST_POINTS + 1), own_number // 2, own_number - 1):
                 point = (*fault.decision.at[:-1], number)
@@ -407,7 +371,7 @@ class _Shrinker:
         self._simplify_each_fault(self._with_simpler_values)
 
     def _with_simpler_values(self, fault: Fault) -> Iterator[Fault]:
-        for value in candidates(fault.decision, self._original.plan.faults):
+        for value in candidates(fault.decision, self._attempts.original.plan.faults):
             if complexity(value) <= complexity(fault.decision.value):
                 yield fault.with_value(value)
 
@@ -423,7 +387,7 @@ class _Shrinker:
 
     def _simplify_draws(self) -> None:
         """Try to reset random choices of the test to 0, and to lower those that remain."""
-        for chunk in _chunks(self._nonzero_draws):
+        for chunk in chunks(self._nonzero_draws):
             self._attempt(self._draft.drawing(dict.fromkeys(chunk, 0)))
         if len(places := self._nonzero_draws()) <= _MAX_DRAWS_TO_LOWER:
             for place in places:
@@ -438,96 +402,3 @@ class _Shrinker:
         while place in self._draft.draws and (middle := (too_low + self._draft.draws[place].value) // 2) > too_low:
             if not self._attempt(self._draft.drawing({place: middle})):
                 too_low = middle
-
-    # -- attempts
-
-    def _attempt(self, draft: Draft) -> bool:
-        """Run a draft. If the run fails in the same way and is smaller, make it the best run and return True."""
-        return self._outcome_of(draft, DraftSimulation) is self.best
-
-    def _outcome_of(self, draft: Draft, simulation: type[DraftSimulation]) -> Outcome | None:
-        """Run a draft as `_attempt` says, and return its outcome. Return None if the draft is not allowed, or has run before."""
-        draft = self._limits.fitted(draft)
-        identity = draft.identity
-        if identity in self._tried_drafts or not self._limits.allow(draft):
-            return None
-        self._tried_drafts.add(identity)
-        outcome, actual = self._run(draft, simulation)
-        is_same_failure = outcome.kind == self._original.kind and not self._fails_by_overhang(outcome)
-        # A fault may have hit later than the draft intended, so check the limits again.
-        is_smaller = is_same_failure and weight(outcome) < self._best_weight() and self._limits.allow(actual)
-        if is_smaller and not self._fails_by_omission(outcome, actual):
-            self._keep(outcome, actual)
-        else:
-            outcome.sim.close()
-        return outcome
-
-    def _run(self, draft: Draft | None, simulation: type[DraftSimulation]) -> tuple[Outcome, Draft]:
-        """Run a draft, or the original schedule for None. Return the outcome, and a draft of what really happened.
-
-        Raises:
-            _ShrinkLimitReached: the runs or the time are used up.
-        """
-        self._check_limits()
-        self.progress.update()
-        self.runs += 1
-        outcome = run_in(partial(simulation, draft), self._test, evolve(self._plan, schedule=self._original.schedule))
-        assert isinstance(outcome.sim, DraftSimulation)
-        return evolve(outcome, plan=evolve(outcome.plan, schedule=outcome.schedule)), outcome.sim.as_draft()
-
-    def _check_limits(self) -> None:
-        if self.runs >= self._max_runs or time.monotonic() > self._deadline:
-            raise _ShrinkLimitReached
-
-    def _keep(self, outcome: Outcome, draft: Draft) -> None:
-        self.best = outcome
-        self._draft = draft
-        self._tried_drafts.add(draft.identity)
-        # If the test has read its trace, later attempts keep a trace from the start, and need not run twice.
-        self._plan = evolve(self._plan, untraced=outcome.plan.untraced)
-
-    def _fails_by_overhang(self, outcome: Outcome) -> bool:
-        """Return whether a run may have missed its goal only because a pause or a delay now ends later than in the original run.
-
-        The *overhang* of a run is how long its pauses and delays continue after the test has ended the faults.
-        """
-        return isinstance(outcome.error, NoProgress) and outcome.sim.overhang_s > max(self._original.sim.overhang_s, _SMALL_OVERHANG_S)
-
-    def _fails_by_omission(self, outcome: Outcome, draft: Draft) -> bool:
-        """Return whether the run of a model may have missed its goal only because shrinking has left out an input that isn't optional.
-
-        A correct barrier does that too, so the run would neither show the bug nor pass once it is fixed. We rule this out only if the
-        same inputs reach all goals without the faults.
-        """
-        if not isinstance(outcome.error, NoProgress) or outcome.sim._missing_input_kinds <= self._original.sim._missing_input_kinds:
-            return False
-        if not draft.faults:
-            return True
-        faultless = draft.with_faults(())
-        if faultless.identity not in self._misses_goal:
-            control, _ = self._run(faultless, DraftSimulation)
-            control.sim.close()
-            self._misses_goal[faultless.identity] = isinstance(control.error, NoProgress)
-        return self._misses_goal[faultless.identity]
-
-    def _best_weight(self) -> Weight:
-        assert self.best is not None
-        return weight(self.best)
-
-
-def weight(outcome: Outcome) -> Weight:
-    """Return the size of a failing run, as a tuple. Tuples compare from the left, so the first number counts most.
-
-    The five numbers are: faults, steps of the test, random choices, how hard the values are to read, and the length of the run.
-    """
-    decisions = outcome.schedule.decisions
-    counts = Counter("change" if is_change(decision) else decision.kind for decision in decisions)
-    # The number of a fault's frame, tick or fsync adds a little to the score, so that an earlier fault counts as simpler.
-    difficulty = sum(complexity(decision.value) + _point_number(decision) / 100 for decision in decisions if decision.kind != "skip")
-    operations = outcome.sim.operation_count - counts["skip"]
-    return counts["change"], operations, counts["draw"], difficulty, outcome.length
-
-
-def _point_number(decision: Decision) -> int:
-    """Return the number of the frame, tick or fsync at which a fault happens. Return 0 for a decision without such a number."""
-    return int(decision.at[-1]) if is_numbered(decision) else 0

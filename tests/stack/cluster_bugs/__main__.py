@@ -14,7 +14,7 @@ from pathlib import Path
 
 from bloompy.testing.fault_search.campaign import suppress_node_logs
 from bloompy.testing.fault_search.running import replay
-from bloompy.testing.fault_search.shrinking import FEW_FAULTS, RUNS, TIME_LIMIT_S, fault_count, shrink
+from bloompy.testing.fault_search.shrinking import FEW_FAULTS, RUNS, fault_count, shrink
 from tests.pooled_simulations import POOL
 from tests.stack.shrunk_failures import bugs_in, first_failure
 
@@ -22,7 +22,7 @@ from tests.stack.shrunk_failures import bugs_in, first_failure
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bugs", nargs="*", default=[str(Path(__file__).parent)])
-    parser.add_argument("--runs", type=int, help="let shrinking make this many runs, in place of its default time limit")
+    parser.add_argument("--runs", type=int, default=RUNS, help="let shrinking make at most this many runs")
     parser.add_argument("--failures", type=int, default=1, help="how many failures of each bug to shrink, each from a campaign of its own")
     parser.add_argument("--tokens", type=lambda text: Path(text).resolve(), help="a folder that keeps the failures for the next measurement")
     arguments = parser.parse_args()
@@ -35,7 +35,7 @@ def main() -> None:
                 if failure is None or not fault_count(failure):
                     print(f"{bug.name}: {'no run fails' if failure is None else 'fails without faults'}", flush=True)
                     continue
-                shrunk = shrink(bug.test, failure, runs=arguments.runs or RUNS, time_limit_s=1e9 if arguments.runs else TIME_LIMIT_S)
+                shrunk = shrink(bug.test, failure, runs=arguments.runs)
                 assert replay(bug.test, shrunk.outcome.word, options={"pool": POOL}).kind == failure.kind, bug.name
                 counts.append(fault_count(shrunk.outcome))
                 kinds = ", ".join(sorted({decision.kind for decision in shrunk.outcome.schedule.decisions}))

@@ -27,7 +27,7 @@ def test_ctrl_c_is_never_lost(monkeypatch):
             sim.settle()
             assert len(sim["b"].got)
 
-        result = campaign(test, runs=6, faults=Faults(drop=1.0), processes=1, shrink_s=1_000)
+        result = campaign(test, runs=6, faults=Faults(drop=1.0), processes=1)
         assert result.failure is not None
         return result, next(numbers)
 

@@ -57,6 +57,12 @@ def shrinking(record, count):
     return number(count) == len(_faults(record.sim.schedule))
 
 
+@FRAME(rf"Shrinking reduced (?:{COUNT} faults? to ({COUNT}) and )?{COUNT} operations? to ({COUNT}) in {COUNT} runs? \(\S+ s\)\.")
+def shrinking_of_operations(record, faults, operations):
+    skipped = sum(decision.kind == "skip" for decision in record.sim.schedule.decisions)
+    return number(operations) == record.sim.operation_count - skipped and (faults is None or shrinking(record, faults))
+
+
 @FRAME(rf"(?:A run of|.*: it is true after) ({COUNT}) steps?(?: fails: .*)?")
 def length(record, count):
     return number(count) == len(record.steps) - 1
@@ -98,7 +104,7 @@ def _judge_of(section, record):
 
 
 def _sections(report, first):
-    """Return the title and the lines of each section. A step or a list of rows that takes several lines becomes one."""
+    """Return the title and the lines of each section. A step or a list that takes several lines becomes one."""
     sections = [(first, [])]
     for line in report.splitlines():
         title, lines = sections[-1]
@@ -106,7 +112,7 @@ def _sections(report, first):
             sections.append((_SECTIONS[heading[1]], []))
         elif line.startswith(_LAST_LINES):
             sections.append(("", [line]))
-        elif lines and line.startswith({"changes": " " * 12, "final state": " " * 4}.get(title, "\n")):
+        elif lines and line.startswith({"changes": " " * 12, "final state": " " * 4, "faults": " " * 4}.get(title, "\n")):
             # After a line that is cut off, we cannot tell where the step goes on.
             lines[-1] += "" if lines[-1].endswith("…") else f" {line.strip()}"
         else:
