@@ -6,6 +6,6 @@
 - `ui/`: the web pages of a run, a cluster and an incident.
 - `monitoring/`: a server's health check and metrics.
 
-This folder may import any folder except `std`, `testing` and `commands`. The one exception is `failures/violating_replies.py`, which
-imports the histories of `testing`.
+This folder may import any folder except `std`, `testing` and `commands`. The exceptions are `failures/violating_replies.py` and
+`failures/run_operations.py`, which read histories and the results of their checkers.
 """

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from bloompy.base.markup.row_format import row_text
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
@@ -55,6 +55,7 @@ class TraceWriter:
         outages: for each crash or disk error of the schedule, by its point, how many events the trace had when it struck.
         sent_by_python: the messages of `node.send`, oldest first.
         lost_inputs: a text for each input of a model that a crash has undone. The trace lacks its tick.
+        recorders: each `Recorder` that has the operations of a model's clients, or of `Clients`.
     """
 
     def __init__(self, trace: Trace, agenda: CallQueue, nodes: Mapping[str, SimHost], keep: bool) -> None:
@@ -69,6 +70,7 @@ class TraceWriter:
         self.outages: dict[Point, int] = {}
         self.sent_by_python: list[SentByPython] = []
         self.lost_inputs: list[str] = []
+        self.recorders: list[Any] = []
         self._violation: tuple[int, list[tuple[str, str]]] | None = None  # the number of events and the reads at that moment
         # The number and the rows of the frame that was decoded last. Consecutive events are often about the same frame.
         self._last_decoded: tuple[int, Rows] = (0, {})

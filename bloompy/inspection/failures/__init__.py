@@ -3,7 +3,7 @@
 - `diagnosis.py` selects the rows and changes to show. Begin here.
 - `run_steps.py` reads the trace as steps, `step_ranking.py` ranks them, and `step_text.py` words them.
 - `lost_rows.py` and `traced_calls.py` tell the steps which rows were lost, and where calls end.
-- `run_inputs.py` lists the calls and the inserted rows.
+- `run_inputs.py` lists the calls and the inserted rows, and `run_operations.py` the operations of clients.
 - `wrong_rows.py` says which rows are wrong, and `near_misses.py` finds the rule that nearly put one right.
 - `explanation.py` asks why a row exists or is missing, with the help of the modules below.
 - `failed_assertions.py` finds the row that made an `assert` false.

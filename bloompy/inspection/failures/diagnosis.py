@@ -42,7 +42,7 @@ class Diagnosis:
     Attributes:
         wrong: the lines that say which rows are wrong.
         wrong_facts: those of these rows that a node has.
-        inputs: the lines that list the inputs from the test.
+        inputs: the lines that list the inputs from the test, and the operations of its clients.
         changes: the lines of the steps that led to the failure.
         near_miss: the lines about a rule that nearly put a wrong row right.
         meanings: the lines with the comments of the collections in all these lines.

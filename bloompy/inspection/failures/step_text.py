@@ -266,7 +266,8 @@ class StepWording:
         derivations = [*without_serving(prover, event.fact, (derivation,))]
         for current in derivations:  # The list grows, which makes this a breadth-first search.
             for premise in current.premises:
-                is_view = prover.program.by_name[premise.collection].kind in ("scratch", "temporary", "input", "output")
+                # The result of a call has rows of the service as premises. Their rules belong to the step of that node.
+                is_view = premise.node == event.fact.node and self._kind(premise) in ("scratch", "temporary", "input", "output")
                 if is_view and len(derivations) < _VIEWS_FOLLOWED:
                     derivations += without_serving(prover, premise, prover.derivations(premise))[:1]
         marks: dict[str, str] = {}

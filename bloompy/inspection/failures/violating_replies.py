@@ -20,12 +20,16 @@ def questions_for_history(sim: SimulationCore, error: BaseException) -> Iterator
     Yield nothing if `error` does not come from a history checker. The reply can be found only if the clients were nodes of `sim`, and used
     `node.call`.
     """
+    for operation in rejected_operations(error):
+        if (question := _question_about_reply(sim, operation)) is not None:
+            yield question
+            return
+
+
+def rejected_operations(error: BaseException) -> list[Operation]:
+    """Return the operations that show the violations of a history checker. The list is empty if `error` does not come from one."""
     result = _checker_result(error)
-    for violation in result._violations if result is not None else ():
-        for operation in violation.operations:
-            if (question := _question_about_reply(sim, operation)) is not None:
-                yield question
-                return
+    return [] if result is None else [operation for violation in result._violations for operation in violation.operations]
 
 
 def _checker_result(error: BaseException) -> Result | None:

@@ -154,6 +154,9 @@ async def perform(
     recorder: Recorder, node: SimNode, asked: Ask, operation: tuple[str, Any], timeout_s: float
 ) -> CallTimeout | NodeStopped | None:
     """Send the request of one operation, wait for the reply, and record the outcome. If that is unknown, return the reason."""
+    recorders = node._host.sim.notes.recorders
+    if recorder not in recorders:
+        recorders.append(recorder)  # A report lists the operations.
     with recorder.operation(node.address, *operation) as recording:
         try:
             row = await node.call(asked.request, asked.row, reply=asked.reply, timeout_s=timeout_s)

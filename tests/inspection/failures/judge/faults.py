@@ -219,10 +219,28 @@ def _add_input(record, inputs, node, time, name, row):
 @FAULTS(rf"({COUNT}) inputs?: (.*?)(?: and ({COUNT}) more)?")
 def inputs(record, count, text, others):
     left = _real_inputs(record)
-    require(number(count) == len(left), f"there are {len(left)}")
+    requests = sum(map(number, re.findall(rf"\n  ({COUNT}) operations?[:,]", record.report)))
+    require(number(count) + requests == len(left), f"there are {len(left)}")
     for printed, nodes, time in re.findall(rf"(.*?) at ({NODE}) \(({TIME})\)(?:, |$)", text):
         for node in [nodes] if nodes in record.programs else nodes.split("/"):
             there = [given for given in left if given[0] == node and is_about(time, given[1])]
             matching = [given for given in there if reads_as(printed, given[2]) or record.among(printed, node, given[3])]
             left.remove(require(matching, f"{printed} is not an input")[0])
-    return len(left) == number(others)
+    return len(left) == number(others) + requests
+
+
+@FAULTS(rf"({COUNT}) operations?(?:, including these ({COUNT}))?: (.*)")
+def listed_operations(record, count, listed_count, text):
+    """The trace has each operation as a call. Only the test knows its function, so the judge checks the times and the result."""
+    events = record.of("operation")
+    beginnings = [event for event in events if re.fullmatch(ROW, masked(event.text)[0])]
+    require(number(count) == len(beginnings), f"there are {len(beginnings)}")
+    ending = rf"gets no answer|(?:is refused|gets the error \w+|gets (.*?)) at ({TIME})"
+    sentences = re.findall(rf"({NODE}) calls .*? at ({TIME}) and (?:{ending})", text)
+    for client, start, result, end in sentences:
+        call = require([event for event in beginnings if event.node == client and is_about(start, event.time)], "no such call")[0]
+        beginnings.remove(call)
+        replies = [event for event in events if event.node == client and event.text.startswith(f"{call.text} -> (")]
+        require(is_about(end, require(replies, "it has no reply")[0].time) if end else not replies, f"the call at {start} ends otherwise")
+        require(result in ("", "None") or result.rstrip("…") in replies[0].label.partition(" -> ")[2], f"{result} is not in the reply")
+    return len(sentences) == number(listed_count or count)
