@@ -36,7 +36,7 @@ def leave_out_operations(attempts: Attempts) -> None:
         drafts = [draft.cutting(chunk), draft.skipping(chunk)]
         if len(chunk) == 1:
             drafts.append(draft.absorbing(chunk[0]))
-        if draft.beginnings and draft.faults:
+        if draft.faults and draft.beginnings.keys() - chunk:
             drafts.append(draft.pinned().skipping(chunk))
         any(map(attempts.attempt, drafts))
 
