@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import warnings
-from functools import partial
 from weakref import WeakKeyDictionary
 
 from attrs import evolve
@@ -14,9 +13,7 @@ from bloompy.inspection.failures.run_steps import MAX_EVENTS
 from bloompy.sim.schedule import is_change
 from bloompy.sim.simulation import Simulation
 from bloompy.testing.fault_search.pages.step_limit import limit_steps
-from bloompy.testing.fault_search.running import DECORATED, Outcome, Test, run_in
-from bloompy.testing.fault_search.shrink_attempts import was_given_up
-from bloompy.testing.fault_search.shrink_simulation import DraftSimulation
+from bloompy.testing.fault_search.running import DECORATED, Outcome, Test, run_once
 
 _DIAGNOSES: WeakKeyDictionary[Outcome, Diagnosis] = WeakKeyDictionary()
 """The diagnoses for which the test has run again. The page of a run gets the one that its report had."""
@@ -36,17 +33,15 @@ def _passing_twin(test: Test, outcome: Outcome) -> Simulation | None:
         return None
 
     def limited_test(sim: Simulation) -> None:
-        with limit_steps(sim, len(outcome.sim.trace)):
+        with limit_steps(sim, outcome.sim):
             getattr(test, DECORATED, test)(sim)
 
     schedule = outcome.schedule.of(decision for decision in outcome.schedule.decisions if decision is not faults[-1])
-    # `limit_steps` can't end a livelock, which happens within a single call of `sim.run`.
-    make = partial(DraftSimulation, None, max_events=10 * outcome.sim._event_count + MAX_EVENTS)
     try:
         with warnings.catch_warnings(action="ignore"):
-            twin = run_in(make, limited_test, evolve(outcome.plan, schedule=schedule, untraced=False))
+            twin = run_once(limited_test, evolve(outcome.plan, schedule=schedule, untraced=False))
     except BaseException as error:  # A skip in the twin, or a complaint that it has checked nothing, must not replace the failure.
         if isinstance(error, KeyboardInterrupt | SystemExit) or is_timeout(error):
             raise
         return None
-    return None if twin.failed or was_given_up(twin) else twin.sim
+    return None if twin.failed or twin.sim._is_given_up else twin.sim

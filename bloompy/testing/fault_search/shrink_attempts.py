@@ -97,7 +97,7 @@ class Attempts:
             return None
         self._tried_drafts.add(identity)
         outcome, actual = self._run(draft, simulation)
-        is_same_failure = outcome.kind == self.original.kind and not was_given_up(outcome) and not self._fails_by_overhang(outcome)
+        is_same_failure = outcome.kind == self.original.kind and not outcome.sim._is_given_up and not self._fails_by_overhang(outcome)
         # A fault may have hit later than the draft intended, so check the limits again.
         is_smaller = is_same_failure and weight(outcome) < weight(self.best) and self.limits.allow(actual)
         if is_smaller and not self._fails_by_omission(outcome, actual):
@@ -151,13 +151,8 @@ class Attempts:
         if faultless.identity not in self._misses_goal:
             control, _ = self._run(faultless, DraftSimulation)
             control.sim.close()
-            self._misses_goal[faultless.identity] = isinstance(control.error, NoProgress) or was_given_up(control)
+            self._misses_goal[faultless.identity] = isinstance(control.error, NoProgress) or control.sim._is_given_up
         return self._misses_goal[faultless.identity]
-
-
-def was_given_up(outcome: Outcome) -> bool:
-    """Return whether a run was cut short. Its result then means nothing, because the test may have caught our error."""
-    return isinstance(outcome.sim, DraftSimulation) and outcome.sim.is_given_up
 
 
 def chunks[T](remaining: Callable[[], Sequence[T]]) -> Iterator[Sequence[T]]:

@@ -11,8 +11,7 @@ from collections.abc import Callable, Iterator, Sequence
 from random import Random
 from typing import Any
 
-from bloompy.errors import SimulationError
-from bloompy.sim.clock import Call, CallQueue
+from bloompy.sim.clock import CallQueue
 from bloompy.sim.core.replayable_test_randomness import PAUSE_STEPS
 from bloompy.sim.network import Link, SimFrame
 from bloompy.sim.node import SimNode
@@ -120,16 +119,11 @@ class DraftSimulation(Simulation):
 
     With a draft, it takes only the settings of a played model from its schedule, because these belong to the test.
 
-    Whatever the draft says, each choice stays within the limits that the test gives for it.
-
-    Attributes:
-        is_given_up: whether the run has had more than `max_events` events, and was therefore made to fail.
+    Whatever the draft says, each choice stays within the limits that the test gives for it. The run fails after `max_events` events.
     """
 
     def __init__(self, draft: Draft | None, seed: int, *, max_events: float = math.inf, **options: Any) -> None:
         self._draft = draft
-        self._max_events = max_events
-        self.is_given_up = False
         self._beginnings: dict[int, Beginning] = {}
         self._current_operation = 0
         self._last_operation = 0
@@ -138,6 +132,7 @@ class DraftSimulation(Simulation):
         self._draw_counts: Counter[tuple[int, str]] = Counter()
         self._turns: list[Turn] = []
         super().__init__(seed, **options)
+        self._max_events = max_events
         self.network.on_send = self._aiming.note_frame
 
     def _new_decisions(self, schedule: Schedule | None, random: Random) -> DecisionLog:
@@ -169,14 +164,6 @@ class DraftSimulation(Simulation):
             beginnings=self._beginnings,
             due_times={int(decision.at[1]): decision.value for decision in due},
         )
-
-    def _run_event(self, call: Call) -> None:
-        super()._run_event(call)
-        if self._event_count > self._max_events:
-            # A cluster needs further events to stop. If the test catches the error and goes on instead, it gets another one later.
-            self._max_events *= 2
-            self.is_given_up = True
-            self.fail(SimulationError("shrinking has given up this run", hint="it is much longer than the run that failed"), None)
 
     # -- operations
 

@@ -9,9 +9,11 @@ from bloompy import Bloom, channel, interface, param, rule, table
 from bloompy.errors import SimulationError
 from bloompy.sim import Decision, Faults, Schedule
 from bloompy.testing import random_faults
-from bloompy.testing.fault_search import passing_twin, shrink_budget
+from bloompy.testing.fault_search import shrink_budget
 from bloompy.testing.fault_search.campaign import campaign
 from bloompy.testing.fault_search.failure_report import report_of
+from bloompy.testing.fault_search.pages import step_limit
+from bloompy.testing.fault_search.pages.what_if import WhatIfRuns
 from bloompy.testing.fault_search.random_clients import Ask
 from bloompy.testing.fault_search.running import replay, run_once
 from bloompy.testing.fault_search.shrinking import shrink, weight
@@ -168,7 +170,7 @@ class Echo(Bloom):
 @pytest.mark.parametrize("caught", [(), (SimulationError,)])
 def test_a_run_in_a_livelock_is_given_up_and_is_no_failure(caught, monkeypatch):
     """Without the lost frame, the nodes would echo for a day. A test that catches our error fails at the same line as the original."""
-    monkeypatch.setattr(passing_twin, "MAX_EVENTS", 100)
+    monkeypatch.setattr(step_limit, "_EXTRA_EVENTS", 100)
     ticks = []
 
     def test(sim):
@@ -185,4 +187,5 @@ def test_a_run_in_a_livelock_is_given_up_and_is_no_failure(caught, monkeypatch):
     assert shrunk.complete
     assert list(shrunk.outcome.schedule.decisions) == lost("a", "b", 1)
     assert "the run passes" not in str(report_of(shrunk.outcome, "a run failed", "test", function=test))
+    WhatIfRuns.of(test, shrunk.outcome).run("undo/0")
     assert 100 < max(ticks) < 2_000

@@ -20,14 +20,16 @@ Each call that advances the simulation, such as `run`, also counts as an event.
 
 
 @contextmanager
-def limit_steps(sim: SimulationCore, length: int) -> Iterator[None]:
+def limit_steps(sim: SimulationCore, original: SimulationCore) -> Iterator[None]:
     """Within this context, make a simulation raise SimulationError once it is far longer than the original run.
 
     Args:
         sim: the simulation to limit. Its lock `sim.turn` is replaced while the context is active.
-        length: the number of events in the original run.
+        original: the run that it varies, with its trace.
     """
-    sim.turn = _StepLimitGuard(sim, 10 * length + _EXTRA_EVENTS)
+    sim.turn = _StepLimitGuard(sim, 10 * len(original.trace) + _EXTRA_EVENTS)
+    # The guard can't end a livelock, which happens within a single call.
+    sim._max_events = 10 * original._event_count + _EXTRA_EVENTS
     try:
         yield
     finally:

@@ -91,7 +91,7 @@ class WhatIfRuns:
 
     def _limited_test(self, sim: Simulation) -> None:
         """Run the test with a limit on its length, since in a fork it may wait forever."""
-        with limit_steps(sim, len(self.outcome.sim.trace)):
+        with limit_steps(sim, self.outcome.sim):
             getattr(self.test, DECORATED, self.test)(sim)
 
     def _without(self, number: int) -> RunOutcome:
