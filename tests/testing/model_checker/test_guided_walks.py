@@ -10,8 +10,10 @@ from bloompy.testing.model_checker.checks.property_checker import PropertyChecke
 from bloompy.testing.model_checker.reports.counterexample import build_counterexample
 from bloompy.testing.model_checker.search import guided_turns, model_search, small_bounds
 from bloompy.testing.model_checker.search.guided_walks import GuidedWalker
+from bloompy.testing.model_checker.search.lazy import turns
+from bloompy.testing.model_checker.search.search_work import WORK_PER_TICK, SearchWork
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
-from tests.testing.model_checker.models import bracha
+from tests.testing.model_checker.models import bracha, paxos
 from tests.testing.model_checker.random_clusters import random_cluster, size
 
 pytestmark = pytest.mark.slow
@@ -64,3 +66,25 @@ def test_a_large_search_finds_a_deep_failure_of_a_goal_by_walking(monkeypatch):
     counterexample = bracha.with_liar(bracha.NoAmplification, values=(0,)).explore(max_states=20_000).counterexample
     assert counterexample.what == "totality: it may stay false forever"
     assert "a random walk found this run, so there may be a shorter one" in counterexample.notes
+
+
+def test_walks_tell_states_apart_by_the_values_at_the_replicas():
+    """The property reads only messages, so nothing else shows the walks that they have come further."""
+    model = paxos.paxos(3)
+    model.crash(*paxos.ACCEPTORS)
+    assert walked(model, 10_000).what == "agreement: it does not hold"
+
+
+def test_the_last_turns_count_ticks_and_have_an_upper_bound(monkeypatch):
+    """Here, most of the work of the walks and of the lazy search is in their ticks."""
+    max_ticks = 300
+    for module in (guided_turns, turns):
+        monkeypatch.setattr(module, "MAX_WORK_AT_LIMIT", max_ticks * WORK_PER_TICK)
+    huge = SearchWork(done=10**10, least=10**10)
+    for take_last_turn in (
+        lambda *parts: guided_turns.GuidedTurns(*parts, seed=0).take_last_turn(huge, 10**8, lambda: True),
+        lambda *parts: turns.LazyTurns(*parts, max_states=10**8).take_last_turn(huge, lambda: True),
+    ):
+        space = StateSpace(bracha.with_liar(bracha.Bracha))
+        take_last_turn(space, PropertyChecker(space))
+        assert max_ticks / 10 < space.tick_count() < 1.5 * max_ticks

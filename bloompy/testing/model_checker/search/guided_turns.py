@@ -16,13 +16,17 @@ FIRST_WORK = 1_000_000
 SHARE = 0.08
 """They may add this share to the work of a search that passes."""
 
+EARLY_PART = 0.1
+"""The walks get this part of their work before the other searches have their turns, because they find many bugs almost at once."""
+
 _WORK_PER_STEP = 60
 
-_STEPS_PER_STATE_AT_LIMIT = 3
-_STATES_WITHOUT_STEPS = 50_000
-"""A search that stops at `max_states` can no longer pass. The walks then get that many steps for each state beyond this many."""
+_WORK_PER_STATE_AT_LIMIT = 100
+_STATES_WITHOUT_WORK = 50_000
+"""A search that stops at `max_states` can no longer pass. The walks may then do that much work for each state beyond this many."""
 
-_MAX_STEPS_AT_LIMIT = 500_000
+MAX_WORK_AT_LIMIT = 10_000_000
+"""However large that search is, they end when they have done this much work in all."""
 
 
 class GuidedTurns:
@@ -39,24 +43,29 @@ class GuidedTurns:
         self.walker = GuidedWalker(space, checker, seed)
         self.tick_count = 0
 
-    def take_turn(self, large: SearchWork, can_pass: bool, may_go_on: Callable[[], bool]) -> Failure | None:
-        """Walk for a share of the least work that a pass will need, but never for more than the large search has done so far."""
+    @property
+    def work(self) -> int:
+        """The work of the walks so far, with their ticks. In a "set", one step may try the ticks of dozens of messages."""
+        return _WORK_PER_STEP * self.walker.step_count + WORK_PER_TICK * self.tick_count
+
+    def take_turn(self, large: SearchWork, can_pass: bool, may_go_on: Callable[[], bool], part: float = 1.0) -> Failure | None:
+        """Walk for a share of the least work that a pass will need, but for at most a `part` of what the large search has done so far."""
         if large.done < FIRST_WORK:
             return None
 
         def has_work_left() -> bool:
-            step_work = _WORK_PER_STEP * self.walker.step_count
-            all_work = step_work + WORK_PER_TICK * self.tick_count
             # A pass has to evaluate our ticks anyway, unless symmetry lets it skip them.
-            added_work = all_work if self._space.model.groups else step_work
-            return all_work < large.done and (not can_pass or added_work < SHARE * large.least)
+            added_work = self.work if self._space.model.groups else _WORK_PER_STEP * self.walker.step_count
+            return self.work < part * large.done and (not can_pass or added_work < SHARE * large.least)
 
         return self._walk_while(lambda: has_work_left() and may_go_on())
 
-    def walk_at_limit(self, state_count: int, may_go_on: Callable[[], bool]) -> Failure | None:
+    def take_last_turn(self, large: SearchWork, state_count: int, may_go_on: Callable[[], bool]) -> Failure | None:
         """Walk after the large search has stopped at this number of states."""
-        steps = min(_STEPS_PER_STATE_AT_LIMIT * (state_count - _STATES_WITHOUT_STEPS), _MAX_STEPS_AT_LIMIT)
-        return self.walk_steps(steps, may_go_on)
+        equal_work = large.done if large.done >= FIRST_WORK else 0
+        work_for_states = _WORK_PER_STATE_AT_LIMIT * (state_count - _STATES_WITHOUT_WORK)
+        max_work = min(max(equal_work, work_for_states), MAX_WORK_AT_LIMIT)
+        return self._walk_while(lambda: self.work < max_work and may_go_on())
 
     def walk_steps(self, steps: int, may_go_on: Callable[[], bool]) -> Failure | None:
         """Walk for about this many further steps."""

@@ -4,26 +4,23 @@ A bug in a quorum protocol typically needs several whole operations, during whic
 rarely give such a run. So a guided walk *holds* some of the messages, and delivers all others at once, in a fixed order. Only when none of
 those is left does it choose an input, a timer, a fault or a held message. The fixed order also keeps most of its ticks in the cache.
 
-A *cell* is what the properties can see of two nodes. We keep a path to each cell, and a walk begins at the end of one of these paths.
+A walk begins where an earlier one has reached something new (`walk_origins.py`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Sequence
-from functools import partial
+from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
-
-from attrs import define
 
 from bloompy.base.memo_dict import Memo
 from bloompy.testing.model_checker.checks.fairness import Fairness
 from bloompy.testing.model_checker.checks.goals import Goal
 from bloompy.testing.model_checker.checks.property_checker import PropertyChecker, failure_by_callback
-from bloompy.testing.model_checker.checks.state_reader import ReadSet
 from bloompy.testing.model_checker.description.callback_errors import CallbackError
 from bloompy.testing.model_checker.description.network_models import Arrival
 from bloompy.testing.model_checker.description.stimuli import ExternalInput, RowTimeout, Stimuli
 from bloompy.testing.model_checker.search.random_walks import Walker
+from bloompy.testing.model_checker.search.walk_origins import Path, WalkOrigins
 from bloompy.testing.model_checker.semantics.state import FAULTS, Action, Failure, Run, State, Step
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 
@@ -31,20 +28,10 @@ _MAX_DEPTH = 120
 """No path has more steps."""
 
 _PATIENCE = 8
-"""In a model without goals, a walk ends after this many choices without a new cell."""
+"""In a model without goals, a walk ends after this many choices without anything new that the properties can see."""
 
 _MAX_LEVEL = 3
 """Paths with no fault or timeout, with one, and so on up to this many or more get equal shares of the walks."""
-
-_CANDIDATES = 4
-"""A walk begins at the cheapest of this many random paths."""
-
-_COST_PER_WALK = 3
-"""A path costs as much as it has steps, and this much more for each walk that has begun there."""
-
-_REPLACING_CHANCE = 0.2
-_MAX_DETOUR_STEPS = 15
-"""With that chance, a new path to a cell replaces the one that we keep, unless it is this much longer than the first one."""
 
 _FAULT_CHANCES = (0.0, 0.0, 0.15, 0.4)
 _HOLD_CHANCES = (0.15, 0.3, 0.5)
@@ -52,7 +39,11 @@ _HELD_WEIGHTS = (0.05, 0.3, 1.0)
 """Each walk draws one item of each: how often it chooses a fault, how many messages it holds, and their weight beside an input."""
 
 _KEEP_HOLDING_CHANCE = 0.8
-"""The messages that are in flight when a walk begins were mostly held by the previous walk, and stay so with this chance."""
+_AGE_AT_START = 10
+"""The messages that are in flight when a walk begins were mostly held by the previous walk.
+
+They stay so with that chance, and count as held for this many steps.
+"""
 
 _WEIGHT_AFTER_TIMEOUT = 20.0
 """A deadline that has passed does nothing until the next tick of its node, so the inputs and timers of that node get this weight."""
@@ -63,54 +54,26 @@ _MAX_INPUT_STEPS = 30
 _MAX_CACHED_CHOICES = 200_000
 
 
-class _Path(NamedTuple):
-    """A run, as its last step and the path before that step. `level` counts its faults and timeouts."""
-
-    state: State
-    action: Action | None = None
-    earlier: _Path | None = None
-    depth: int = 0
-    level: int = 0
-
-    def run(self) -> Run:
-        """Return the same steps as a `Run`."""
-        backwards: list[Step] = []
-        path = self
-        while path.action is not None and path.earlier is not None:
-            backwards.append((path.action, path.state))
-            path = path.earlier
-        return Run(path.state, tuple(reversed(backwards)))
-
-
-type _Cell = tuple[int, int, int]
-"""The numbers of the appearances of two nodes, and a level."""
-
-
-@define
-class _Origin:
-    """A path at whose end walks begin. `cell` is the first cell that it has discovered."""
-
-    path: _Path
-    cell: _Cell | None
-    first_depth: int
-    cost: int
-
-
 class _Choice(NamedTuple):
-    """A tick that a node may take. `token` is that of the arrival, or None if the tick takes no message."""
+    """A tick that a node may take. `token` is that of the arrival, or None if the tick takes no message.
+
+    With `gives_up`, there is no tick, and a client stops waiting for its reply. Only the walks that choose faults do that.
+    """
 
     node: int
     stimuli: Stimuli
     token: Any = None
     is_optional: bool = False
+    gives_up: bool = False
 
 
 class _Habits(NamedTuple):
-    """What one walk has drawn: its chances, which messages it holds, and the depth from which it takes no optional input."""
+    """What one walk has drawn: its chances, which messages it holds since which depth, and the depth from which it takes no optional input."""
 
     fault_chance: float
     held_weight: float
     is_held: Memo[Stimuli, bool]
+    held_since: dict[Stimuli, int]
     inputs_end: int
 
 
@@ -125,16 +88,13 @@ class GuidedWalker(Walker):
         super().__init__(space, checker, seed)
         self.max_depth = 0
         self._choices = Memo(self._choices_of, _MAX_CACHED_CHOICES)
-        self._origins = {0: [_Origin(_Path(start), None, 0, 0) for start in self._starts]}  # By level.
-        self._cells: dict[_Cell, _Origin] = {}
-        self._appearance_numbers: dict[Hashable, int] = {}
-        self._appearances = [Memo[int, int](partial(self._appearance_number, node)) for node in range(space.node_count)]
+        self._origins = WalkOrigins(space, checker, self._starts, self._random)
 
     def walk(self) -> Failure | None:
         """Make one walk, and return its shortened failure, or None."""
         self.walk_count += 1
         self.step_count += 1
-        path = self._next_origin().path
+        path = self._origins.choose()
         habits = self._draw_habits(path)
         patience = _MAX_DEPTH if self._checker.goals else _PATIENCE
         idle_choices = 0
@@ -147,8 +107,8 @@ class GuidedWalker(Walker):
             action, after = step
             if after is None:
                 return self._confirmed(path.run().then(step))
-            level = min(path.level + (action.kind in FAULTS or self._is_timeout(action)), _MAX_LEVEL)
-            longer = _Path(after, action, path, path.depth + 1, level)
+            level = min(path.level + self._raises_level(action), _MAX_LEVEL)
+            longer = Path(after, action, path, path.depth + 1, level)
             try:
                 if self._violates_safety(path.state, longer):
                     return self._confirmed(longer.run())
@@ -160,7 +120,7 @@ class GuidedWalker(Walker):
                 self._ask_conditions(action.node, after)
             except CallbackError:
                 return self._confirmed(longer.run())
-            if self._enters_new_cell(action.node, path.state, longer):
+            if self._origins.enter(action.node, path.state, longer):
                 idle_choices = 0
             path = longer
             self.max_depth = max(self.max_depth, path.depth)
@@ -168,49 +128,49 @@ class GuidedWalker(Walker):
 
     # -- choosing steps
 
-    def _next_origin(self) -> _Origin:
-        origins = self._random.choice([*self._origins.values()])
-        origin = min(self._random.choices(origins, k=_CANDIDATES), key=lambda candidate: candidate.cost)
-        origin.cost += _COST_PER_WALK
-        return origin
-
-    def _draw_habits(self, path: _Path) -> _Habits:
+    def _draw_habits(self, path: Path) -> _Habits:
         random = self._random
         hold_chance = random.choice(_HOLD_CHANCES)
-        waiting = {(no,) for no in self._space.network.in_flight(path.state.net)}
+        waiting: set[Stimuli] = {(no,) for no in self._space.network.in_flight(path.state.net)}
         is_held = Memo[Stimuli, bool](lambda stimuli: random.random() < (_KEEP_HOLDING_CHANCE if stimuli in waiting else hold_chance))
         inputs_end = path.depth + random.randrange(_MAX_INPUT_STEPS) if self._checker.goals else _MAX_DEPTH
-        return _Habits(random.choice(_FAULT_CHANCES), random.choice(_HELD_WEIGHTS), is_held, inputs_end)
+        held_since = dict.fromkeys(waiting, path.depth - _AGE_AT_START)
+        return _Habits(random.choice(_FAULT_CHANCES), random.choice(_HELD_WEIGHTS), is_held, held_since, inputs_end)
 
-    def _next_step(self, path: _Path, habits: _Habits) -> tuple[Step | None, bool]:
+    def _next_step(self, path: Path, habits: _Habits) -> tuple[Step | None, bool]:
         """Return the next step, or None if nothing is left to do. Also return whether it was a random choice."""
         state = path.state
         arrivals = self._space.network.arrivals
         waiting: list[_Choice] = []
         for node, local_no in enumerate(state.locals):
             for choice in self._choices[node, local_no, arrivals(state.net, node)]:
-                if not choice.stimuli or (choice.token is not None and not habits.is_held[choice.stimuli]):
-                    if (step := self._tick(state, choice)) is not None:
+                if choice.gives_up:
+                    if habits.fault_chance:
+                        waiting.append(choice)
+                elif not choice.stimuli or (choice.token is not None and not habits.is_held[choice.stimuli]):
+                    if (step := self._step_for(state, choice)) is not None:
                         return step, False
                 elif not choice.is_optional or path.depth < habits.inputs_end:
                     waiting.append(choice)
         if self._random.random() < habits.fault_chance and (step := self._step_without_tick(state)) is not None:
             return step, True
         timed_out = path.action.node if path.action is not None and self._is_timeout(path.action) else None
-        weights = [self._weight(choice, habits, timed_out) for choice in waiting]
+        weights = [self._weight(choice, habits, timed_out, path.depth) for choice in waiting]
         while waiting:
             [index] = self._random.choices(range(len(waiting)), weights)
             del weights[index]
-            if (step := self._tick(state, waiting.pop(index))) is not None:
+            if (step := self._step_for(state, waiting.pop(index))) is not None:
                 return step, True
         # A node that is down has no ticks, but it may restart.
         is_any_down = not all(self._space.local(state, node).up for node in range(self._space.node_count))
         return self._step_without_tick(state) if is_any_down else None, True
 
     @staticmethod
-    def _weight(choice: _Choice, habits: _Habits, timed_out: int | None) -> float:
+    def _weight(choice: _Choice, habits: _Habits, timed_out: int | None, depth: int) -> float:
         if choice.token is not None:
-            return habits.held_weight
+            # If an operation is stuck, one of its own messages should come, and not one that has been late for long.
+            age = depth - habits.held_since.setdefault(choice.stimuli, depth)
+            return habits.held_weight / (1 + age)
         return _WEIGHT_AFTER_TIMEOUT if choice.node == timed_out else 1.0
 
     def _choices_of(self, key: tuple[int, int, tuple[Arrival, ...]]) -> list[_Choice]:
@@ -223,6 +183,8 @@ class GuidedWalker(Walker):
         choices = [_Choice(node, ())] if local.busy else []
         if local.program_state.needs_follow_up:
             return choices
+        if automaton.timed_out(local) is not None:
+            choices.append(_Choice(node, (), gives_up=True))
         for stimuli in automaton.enabled_inputs(local):
             stimulus = automaton.inputs[-1 - stimuli[0]]
             is_optional = type(stimulus) is ExternalInput and stimulus.optional is not False
@@ -231,9 +193,11 @@ class GuidedWalker(Walker):
         by_content = sorted(arrivals, key=lambda arrival: self._stimulus_texts[arrival[1][0]])
         return choices + [_Choice(node, stimuli, token) for token, stimuli in by_content]
 
-    def _tick(self, state: State, choice: _Choice) -> Step | None:
+    def _step_for(self, state: State, choice: _Choice) -> Step | None:
         """Return a step for a choice, or None if that step would be wasted."""
         space = self._space
+        if choice.gives_up:
+            return next(step for step in self._steps_without_tick(state, choice.node) if step[0].kind == "timeout")
         net = state.net if choice.token is None else space.network.deliver(state.net, choice.token)
         steps = space.ticks_with(state, choice.node, choice.stimuli, net)
         if not steps:
@@ -254,42 +218,23 @@ class GuidedWalker(Walker):
 
     def _step_without_tick(self, state: State) -> Step | None:
         """Return a random fault or start of a node, or None if there is none."""
-        space = self._space
-        steps = [step for node in range(space.node_count) for step in space.steps_of(state, node, choose=lambda intakes: [])]
+        steps = [step for node in range(self._space.node_count) for step in self._steps_without_tick(state, node)]
         return self._random.choice(sorted(steps, key=self._order_of)) if steps else None
+
+    def _steps_without_tick(self, state: State, node: int) -> list[Step]:
+        return self._space.steps_of(state, node, choose=lambda intakes: [])
+
+    def _raises_level(self, action: Action) -> bool:
+        """Return whether a step is a fault or a timeout. A client that gives up doesn't count, because the cells show that already."""
+        return (action.kind in FAULTS and action.kind != "timeout") or self._is_timeout(action)
 
     def _is_timeout(self, action: Action) -> bool:
         inputs = self._space.automata[action.node].inputs
         return any(no < 0 and isinstance(inputs[-1 - no], RowTimeout) for no in action.stimuli)
 
-    # -- cells
-
-    def _appearance_number(self, node: int, local_no: int) -> int:
-        local = self._space.automata[node].local_states[local_no]
-        reads = ReadSet.union([*self._checker.read_sets(), *self._checker.goal_read_sets()])
-        return self._appearance_numbers.setdefault((node, reads.appearance(node, local), local.progress), len(self._appearance_numbers))
-
-    def _enters_new_cell(self, node: int, before: State, path: _Path) -> bool:
-        """Record the cells that a step of a node has entered, and return whether one of them is new."""
-        own = self._appearances[node][path.state.locals[node]]
-        if own == self._appearances[node][before.locals[node]]:
-            return False
-        origin = None
-        for appearances, local_no in zip(self._appearances, path.state.locals, strict=True):
-            other = appearances[local_no]
-            cell = min(own, other), max(own, other), path.level
-            if (known := self._cells.get(cell)) is None:
-                if origin is None:
-                    origin = _Origin(path, cell, first_depth=path.depth, cost=path.depth)
-                    self._origins.setdefault(path.level, []).append(origin)
-                self._cells[cell] = origin
-            elif cell == known.cell and path.depth < known.first_depth + _MAX_DETOUR_STEPS and self._random.random() < _REPLACING_CHANCE:
-                known.path = path
-        return origin is not None
-
     # -- checks
 
-    def _violates_safety(self, before: State, path: _Path) -> bool:
+    def _violates_safety(self, before: State, path: Path) -> bool:
         checker = self._checker
         return checker.check_state(path.state, path.run) is not None or checker.check_step(before, path.state) is not None
 
@@ -298,7 +243,7 @@ class GuidedWalker(Walker):
         if (local := self._space.local(state, node)).up:
             self._space.automata[node].enabled_inputs(local)
 
-    def _may_end_badly(self, path: _Path) -> bool:
+    def _may_end_badly(self, path: Path) -> bool:
         """Return whether an `at_end` or a goal would fail if the run ended here. `_confirmed` finds out whether it may end here."""
         checker = self._checker
         try:

@@ -28,6 +28,9 @@ MAX_FACTOR = 2
 LAST_FACTOR = 8
 """It gets this factor instead when the plain search has stopped at `max_states`, and the walks have found nothing."""
 
+MAX_WORK_AT_LIMIT = 20_000_000
+"""However large that search is, the last turn ends when the lazy search has done this much work in all."""
+
 
 class LazyTurns:
     """The lazy search beside one plain search. The arguments are those of `LazySearch`.
@@ -45,8 +48,15 @@ class LazyTurns:
         self._tick_count = 0
         self.proof: LazySearch | None = None
 
-    def take_turn(self, plain: SearchWork, can_pass: bool, may_go_on: Callable[[], bool], factor: int = MAX_FACTOR) -> None:
+    def take_turn(self, plain: SearchWork, can_pass: bool, may_go_on: Callable[[], bool]) -> None:
         """Go on for a share of the work of the plain search."""
+        self._run(plain, can_pass, MAX_FACTOR * plain.done, may_go_on)
+
+    def take_last_turn(self, plain: SearchWork, may_go_on: Callable[[], bool]) -> None:
+        """Go on after the plain search has stopped at `max_states`."""
+        self._run(plain, can_pass=False, max_work=min(LAST_FACTOR * plain.done, MAX_WORK_AT_LIMIT), may_go_on=may_go_on)
+
+    def _run(self, plain: SearchWork, can_pass: bool, max_work: int, may_go_on: Callable[[], bool]) -> None:
         if self._has_given_up or self.proof is not None or plain.done < FIRST_WORK:
             return
         space = self._space
@@ -60,7 +70,7 @@ class LazyTurns:
             all_work = search.work + WORK_PER_TICK * (space.tick_count() - other_ticks)
             # A pass has to evaluate our ticks anyway, unless symmetry lets it skip them.
             added_work = all_work if space.model.groups else search.work
-            return all_work < factor * plain.done and (not can_pass or added_work < SHARE * least)
+            return all_work < max_work and (not can_pass or added_work < SHARE * least)
 
         try:
             if search.advance(lambda: has_work_left() and may_go_on()):
