@@ -13,6 +13,7 @@ Where to begin:
 
 - `model.py` has the public class.
 - `exploration.py` starts a search, and `exploration_result.py` is what it returns. `exploration_status.py` is what it says after Ctrl-C.
+- `deferred_search.py` finds the states that a lazy proof has skipped, if a program asks the result for them.
 - `first_search.py` searches the model as it was written. If a goal fails in a loop of timeouts, `early_timeouts.py` tries accurate ones.
 
 Each of these folders uses only the earlier ones:

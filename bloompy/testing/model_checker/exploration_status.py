@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+
+from attrs import evolve
+
 from bloompy.base.failed_checks import is_failed_check
 from bloompy.base.human_readable_text import counted
-from bloompy.testing.model_checker.search.model_search import ModelSearch
+from bloompy.base.progress_line import ProgressLine
+from bloompy.testing.model_checker.search.model_search import ModelSearch, Progress, SearchOptions
 from bloompy.testing.model_checker.semantics.state import Failure
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 
@@ -56,3 +62,15 @@ class ExplorationStatus:
         if failure is None or not (self.own_states is None or failure.error is None or is_failed_check(failure.error)):
             return None
         return search.space, failure
+
+
+@contextmanager
+def with_status(
+    options: SearchOptions, progress: Callable[[Progress], object] | bool | None
+) -> Iterator[tuple[SearchOptions, ExplorationStatus]]:
+    """Yield the options for searches that report their `progress` as `explore` says, and the status that follows these searches."""
+    __tracebackhide__ = True
+    status = ExplorationStatus()
+    with closing(status), ProgressLine("exploring", status.progress_text, is_wanted=progress is not False) as line:
+        line.failure_text = status.failure_text
+        yield evolve(options, progress=progress if callable(progress) else line.show, on_start=status.follow), status

@@ -40,7 +40,7 @@ def explore_samples(
     models = sampled_models(model)
     result = explore(next(models), options)
     # A complete search that isn't `ok` has a doubt, or has missed a `sometimes`. More work may cure both, so it gets the full limit.
-    while result.complete and result.counterexample is None and not (result.ok and result.states > _SMALL_STATES):
+    while result.complete and result.counterexample is None and not (result.ok and result._states > _SMALL_STATES):
         if (larger := next(models, None)) is None:
             break
         limits = options.remaining(started_at)

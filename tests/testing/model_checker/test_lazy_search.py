@@ -7,12 +7,14 @@ from __future__ import annotations
 import math
 from collections import Counter
 from functools import cache, partial
+from itertools import product
+from operator import attrgetter
 from random import Random
 
 import pytest
 
 from bloompy import Bloom, channel, interface, rule, table
-from bloompy.errors import UsageError
+from bloompy.errors import IncompleteExploration
 from bloompy.testing import exhaustive
 from bloompy.testing.model_checker import Model
 from bloompy.testing.model_checker.checks.property_checker import PropertyChecker
@@ -334,16 +336,62 @@ def small_bracha(model=None, program=bracha.Bracha):
 
 
 @pytest.mark.usefixtures("early_turns")
-def test_explore_proves_a_large_model_lazily_and_does_not_pretend_to_have_all_states():
+def test_explore_proves_a_large_model_lazily_with_examples():
     model = small_bracha()
     model.sometimes("all deliver", lambda view: len(view.all("delivered")) == 3)
     result = model.explore()
     assert result.ok
     assert "with lazy deliveries" in str(result)
     assert str(result.example("all deliver")).count("+delivered") == 3
-    for method in (result.views, result.ended):
-        with pytest.raises(UsageError, match="lazy deliveries"):
-            method()
+
+
+QUESTIONS = [
+    *map(attrgetter, ["states", "transitions", "depth", "ends"]),
+    lambda result: Counter(map(votes, result.views())),
+    lambda result: Counter(map(votes, result.ended())),
+]
+
+
+def votes(view):
+    return len(view.all("got")), len(view.all("delivered")), len(view.sent("say"))
+
+
+def symmetric_tallies():
+    model = tallies(allow=["batch", "atomic"])
+    for address, value in product("xy", range(3)):
+        model.input(address, "told", (address, value, 0))
+    model.interchangeable("x", "y")
+    model.always("few", lambda view: view["x"].last.b + view["y"].last.b == 0)
+    return model
+
+
+@pytest.mark.usefixtures("early_turns")
+def test_a_lazy_proof_has_all_states_on_demand_even_if_the_model_has_changed():
+    plain = small_bracha().explore(walks=0)
+    model = small_bracha()
+    result = model.explore()
+    summary = str(result).splitlines()[1]
+    model.input("z", "lie", ("b", "echo", 0))
+    model.always("later", lambda view: False)
+    assert result.is_lazy
+    assert [ask(result) for ask in QUESTIONS] == [ask(plain) for ask in QUESTIONS]
+    assert str(result).splitlines()[1] == summary
+
+
+@pytest.mark.usefixtures("early_turns")
+def test_the_search_on_demand_keeps_the_limits():
+    result = small_bracha().explore(max_states=600)
+    assert result.ok
+    for ask in QUESTIONS:
+        with pytest.raises(IncompleteExploration, match=r"proved with lazy deliveries.* reached the limit after 600 states"):
+            ask(result)
+
+
+@pytest.mark.usefixtures("early_turns")
+def test_the_search_on_demand_merges_interchangeable_nodes():
+    result = symmetric_tallies().explore()
+    assert result.is_lazy
+    assert result.states == symmetric_tallies().explore(walks=0).states
 
 
 @pytest.mark.usefixtures("early_turns")
@@ -365,4 +413,4 @@ def test_a_pinned_number_of_states_is_that_of_the_plain_search():
         small_bracha(model)
 
     test()
-    assert small_bracha().explore().states < plain.states
+    assert small_bracha().explore().is_lazy

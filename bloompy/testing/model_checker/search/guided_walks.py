@@ -68,7 +68,7 @@ class _Choice(NamedTuple):
 
 
 class _Habits(NamedTuple):
-    """What one walk has drawn: its chances, which messages it holds since which depth, and the depth from which it takes no optional input."""
+    """One walk's chances, which messages it holds since which depth, and the depth from which it takes no optional input."""
 
     fault_chance: float
     held_weight: float
