@@ -301,12 +301,14 @@ class _Repetition:
         is_overtaken = bool(action.outcome.split_choices) and self.random.random() < 0.5
         mailbox = sim.hosts[address].driver.mailbox
         own_messages = Mailbox.take(mailbox, mailbox.size) if is_overtaken else {}
+        # The language promises no order for the rows of one input, so the model tries them all. A node takes them as the caller lists them.
+        row_shuffle = self.random if action.outcome.split_choices and not self.scenario.programs.takes_one_input else None
         while stimuli:
             # A step need not list the messages of a "fifo" link in their order.
             no = next((no for no in stimuli if no < 0 or self._offered(address, no)), stimuli[0])
             stimuli.remove(no)
             if no < 0:
-                sim.give(positions[-1 - no])
+                sim.give(positions[-1 - no], row_shuffle)
             else:
                 sim.deliver(self._held(address, no), stays=copies[no] > 0 or self.scenario.network == "set")
                 copies[no] -= 1

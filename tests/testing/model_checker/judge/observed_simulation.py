@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Callable
 from copy import copy
 from functools import partial
+from random import Random
 from types import SimpleNamespace
 
 from attrs import define, field
@@ -112,15 +113,15 @@ class ObservedSimulation(Simulation):
         """Return whether a timer is due, and waits behind other inputs that get a tick each."""
         return self.scenario.programs.takes_one_input and bool(self.hosts[address].machine._queued_timers)
 
-    def give(self, position: int) -> None:
-        """Stage the input at this position of `Scenario.inputs`, or make its timer due."""
+    def give(self, position: int, shuffle: Random | None = None) -> None:
+        """Stage the input at this position of `Scenario.inputs`, or make its timer due. `shuffle` chooses another order for its rows."""
         address, collection, operation, rows, *_ = self.scenario.inputs[position]
         host = self.hosts[address]
         self.waiting[address].inputs.append(position)
         if operation == "fire":
             host.machine.timetable.timers[collection].due = host.own_clock.now()
         else:
-            getattr(getattr(host.program, collection), operation)(*rows)
+            getattr(getattr(host.program, collection), operation)(*(rows if shuffle is None else shuffle.sample(rows, len(rows))))
 
     def note_arrival(self, message: Message, is_duplicate: bool) -> None:
         """Note that a message is in its receiver's mailbox."""

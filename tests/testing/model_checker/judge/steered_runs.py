@@ -70,10 +70,10 @@ class SteeredSimulation(ObservedSimulation):
         clock = self.hosts[address].own_clock
         clock.set(self._clocks_s[address] - clock.now())
 
-    def give(self, position: int) -> None:
+    def give(self, position: int, shuffle: Random | None = None) -> None:
         call = self.scenario.inputs[position]
         if call.operation != "call":
-            super().give(position)
+            super().give(position, shuffle)
             return
         asked = call.ask()
         self._call_events.append(Event("invoke", call.address, *call.invocation))
