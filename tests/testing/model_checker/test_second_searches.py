@@ -14,9 +14,11 @@ from bloompy.errors import UsageError
 from bloompy.testing import exhaustive
 from bloompy.testing.fault_search.random_clients import Ask
 from bloompy.testing.model_checker import Model
-from bloompy.testing.model_checker.search import second_search
+from bloompy.testing.model_checker.search import model_search, second_search
 from bloompy.testing.model_checker.semantics.assumptions import relaxed
+from bloompy.testing.model_checker.semantics.state_space import StateSpace
 from tests.testing.model_checker.models import small_races as races
+from tests.testing.model_checker.models.two_phase import two_phase
 from tests.testing.model_checker.test_reports import assert_replays
 
 
@@ -352,6 +354,49 @@ def test_an_input_may_come_with_the_first_tick(is_late):
     assert "a starts with put(n=1)" in str(counterexample)
     assert "never_too_early" in str(counterexample.report())
     assert make().replay(counterexample.token).failed
+
+
+class Eager(Bloom):
+    """Notes an input that comes with its first tick."""
+
+    __batch__ = "all"
+
+    put = interface.input("n")
+    ready = table("yes")
+    early = table("n")
+
+    @bootstrap
+    def begin(self):
+        self.ready <+ (True,)
+
+    @rule
+    def note(self):
+        self.early <= (p.n for p in self.put if not self.ready)
+
+
+def eager_nodes(forbidden):
+    """Return a model that fails if just these of its three nodes get their input with their first tick."""
+    model = races.cluster(Eager, "abc", *((address, "put", (1,)) for address in "abc"))
+    model.always("not these", lambda view: {address for address, _ in view.all("early")} != set(forbidden))
+    return model
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("forbidden", ["a", "b", "c", "ab", "abc"])
+def test_a_short_search_that_leaves_out_initial_states_proves_nothing_and_its_runs_replay(forbidden, monkeypatch):
+    monkeypatch.setattr(model_search, "MAX_LIMITED_BEGINNINGS", 4)
+    result = eager_nodes(forbidden).explore()
+    if len(forbidden) == 1:
+        assert eager_nodes(forbidden).replay(result.counterexample.token).failed
+    else:
+        assert re.search("not checked: .*larger batches", str(result))
+        assert eager_nodes(forbidden).explore(thorough=True).counterexample is not None
+
+
+@pytest.mark.slow
+def test_the_initial_states_of_a_short_search_do_not_grow_exponentially():
+    space = StateSpace(relaxed(two_phase(10), ["batch", "atomic"]), max_beginnings=100)
+    assert {sum(bool(start.stimuli) for start in starts) for starts in space.beginnings().values()} == {0, 1}
 
 
 @pytest.mark.slow

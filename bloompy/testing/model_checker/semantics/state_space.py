@@ -9,6 +9,7 @@ The *stimuli* of a tick are the numbers of the messages, inputs and timers that 
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import reduce
@@ -47,8 +48,11 @@ class StateSpace:
         skips_partial_sends: leave out the crashes after which only some receivers get a tick's messages, if the model allows that.
             A message that never left is like one that is still in flight, unless something forces it to arrive or looks at it.
             The caller must check that no property reads the messages in flight.
+        max_beginnings: beyond this many initial states, leave out those in which the most nodes take stimuli in their first tick.
+            Only a second search has such states, and each node multiplies their number.
 
     Attributes:
+        lacks_beginnings: whether the space has left out such states, so that no search of it is complete.
         skips_partial_sends: whether the space leaves these crashes out.
         timing: the durations of the model, or None if no time passes.
         messages: all messages so far, with their numbers.
@@ -72,7 +76,13 @@ class StateSpace:
         UsageError: the model names a collection that no node has, or has an `until_s` that does not fit its nodes.
     """
 
-    def __init__(self, model: ModelDescription, hasty_nodes: Collection[int] = (), skips_partial_sends: bool = False) -> None:
+    def __init__(
+        self,
+        model: ModelDescription,
+        hasty_nodes: Collection[int] = (),
+        skips_partial_sends: bool = False,
+        max_beginnings: float = math.inf,
+    ) -> None:
         self.model = model
         self.timing = timing_of(model)
         self.messages = MessageTable()
@@ -108,6 +118,8 @@ class StateSpace:
         self._computed_steps = 0
         # By `skips_partial_sends`. The first ticks of the nodes combine, so there can be very many.
         self._beginnings: dict[bool, Mapping[State | None, tuple[Action, ...]]] = {}
+        self._max_beginnings = max_beginnings
+        self.lacks_beginnings = False
         clocks = () if self.timing is None else (0,) * self.node_count
         self.before_start = State(
             tuple(automaton.unstarted for automaton in self.automata), self.network.empty, self.initial_budget, clocks
@@ -205,11 +217,16 @@ class StateSpace:
     def beginnings(self) -> Mapping[State | None, tuple[Action, ...]]:
         """Return the actions that lead to each initial state: a start, or a crash after the first tick, for each node that is not late."""
         if self.skips_partial_sends not in self._beginnings:
-            self._beginnings[self.skips_partial_sends] = self._find_beginnings()
+            self._beginnings[self.skips_partial_sends] = self._find_beginnings(self._max_beginnings)
         return self._beginnings[self.skips_partial_sends]
 
-    def _find_beginnings(self) -> Mapping[State | None, tuple[Action, ...]]:
+    def position_of_start(self, start: State) -> int:
+        """Return the position of an initial state among all of them, including those that this space lacks. A replay has them all."""
+        return list(self._find_beginnings(math.inf) if self.lacks_beginnings else self.beginnings()).index(start)
+
+    def _find_beginnings(self, max_count: float) -> Mapping[State | None, tuple[Action, ...]]:
         beginnings: dict[State | None, tuple[Action, ...]] = {self.before_start: ()}
+        max_takers = self.node_count  # How many nodes may take stimuli in their first tick.
         for node, member in enumerate(self.model.members):
             if not member.late:
                 longer: dict[State | None, tuple[Action, ...]] = {}
@@ -218,7 +235,12 @@ class StateSpace:
                     for action, after in self._starts(state, node):
                         if after is None:
                             return {None: (*actions, action) if action.stimuli else (action,)}
-                        longer.setdefault(after, (*actions, action))
+                        if _count_takers((*actions, action)) <= max_takers:
+                            longer.setdefault(after, (*actions, action))
+                while len(longer) > max_count and (most := max(map(_count_takers, longer.values()))):
+                    self.lacks_beginnings = True
+                    max_takers = most - 1
+                    longer = {state: actions for state, actions in longer.items() if _count_takers(actions) <= max_takers}
                 beginnings = longer
         return dict(
             sorted(beginnings.items(), key=lambda beginning: any(action.kind != "start" or action.stimuli for action in beginning[1]))
@@ -565,3 +587,8 @@ class StateSpace:
     def receivers(self, state: State) -> tuple[int, ...]:
         """Return the nodes whose messages do not wait: all nodes that have started, even if they have crashed since."""
         return tuple([node for node in range(self.node_count) if self.local(state, node).accepts])
+
+
+def _count_takers(starts: Iterable[Action]) -> int:
+    """Return how many of these first ticks take stimuli."""
+    return sum(bool(start.stimuli) for start in starts)
