@@ -19,7 +19,8 @@ SHARE = 0.08
 EARLY_PART = 0.1
 """The walks get this part of their work before the other searches have their turns, because they find many bugs almost at once."""
 
-_WORK_PER_STEP = 60
+_WORK_PER_STEP = 45
+_WORK_PER_TRY = 6
 
 _WORK_PER_STATE_AT_LIMIT = 100
 _STATES_WITHOUT_WORK = 50_000
@@ -45,8 +46,11 @@ class GuidedTurns:
 
     @property
     def work(self) -> int:
-        """The work of the walks so far, with their ticks. In a "set", one step may try the ticks of dozens of messages."""
-        return _WORK_PER_STEP * self.walker.step_count + WORK_PER_TICK * self.tick_count
+        """The work of the walks so far, with their ticks."""
+        return self._work_without_ticks() + WORK_PER_TICK * self.tick_count
+
+    def _work_without_ticks(self) -> int:
+        return _WORK_PER_STEP * self.walker.step_count + _WORK_PER_TRY * self.walker.tried_count
 
     def take_turn(self, large: SearchWork, can_pass: bool, may_go_on: Callable[[], bool], part: float = 1.0) -> Failure | None:
         """Walk for a share of the least work that a pass will need, but for at most a `part` of what the large search has done so far."""
@@ -55,7 +59,7 @@ class GuidedTurns:
 
         def has_work_left() -> bool:
             # A pass has to evaluate our ticks anyway, unless symmetry lets it skip them.
-            added_work = self.work if self._space.model.groups else _WORK_PER_STEP * self.walker.step_count
+            added_work = self.work if self._space.model.groups else self._work_without_ticks()
             return self.work < part * large.done and (not can_pass or added_work < SHARE * large.least)
 
         return self._walk_while(lambda: has_work_left() and may_go_on())

@@ -82,11 +82,13 @@ class GuidedWalker(Walker):
 
     Attributes:
         max_depth: the number of steps of the longest path so far.
+        tried_count: how many choices the walks have tried. In a "set", each step tries all old messages again.
     """
 
     def __init__(self, space: StateSpace, checker: PropertyChecker, seed: int) -> None:
         super().__init__(space, checker, seed)
         self.max_depth = 0
+        self.tried_count = 0
         self._choices = Memo(self._choices_of, _MAX_CACHED_CHOICES)
         self._origins = WalkOrigins(space, checker, self._starts, self._random)
 
@@ -196,6 +198,7 @@ class GuidedWalker(Walker):
     def _step_for(self, state: State, choice: _Choice) -> Step | None:
         """Return a step for a choice, or None if that step would be wasted."""
         space = self._space
+        self.tried_count += 1
         if choice.gives_up:
             return next(step for step in self._steps_without_tick(state, choice.node) if step[0].kind == "timeout")
         net = state.net if choice.token is None else space.network.deliver(state.net, choice.token)

@@ -20,7 +20,9 @@ def work_without_ticks(search: BreadthFirstSearch) -> int:
 
 def expansion_work(search: BreadthFirstSearch) -> int:
     """Return the work that a search has done with moves that were cached already."""
-    return len(search.codes) + search.transitions // 4
+    # Most transitions of a "set" are repeats that change nothing, and the search only counts those.
+    transitions_per_unit = 32 if search.packing.space.network.keeps_delivered else 4
+    return len(search.codes) + search.transitions // transitions_per_unit
 
 
 class SearchWork(NamedTuple):
