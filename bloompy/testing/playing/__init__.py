@@ -5,6 +5,7 @@ Begin with `search.py`, which has the course of a run. It uses the other files:
 - `description.py` is the `model` that the test gets.
 - `timetable.py` draws the times of inputs and operations, and `workload.py` carries them out.
 - `generated_work.py` draws the work with `times=None`, and `volleys.py` releases it at faults and rare ticks.
+- `client_timeouts.py` decides when a client gives up such an operation.
 - `input_coverage.py` tells the verdict line what that work has covered.
 - `livelocks.py` ends a run whose messages keep causing messages.
 - `lost_inputs.py` finds the inputs that a crash has undone, so that they can come again.

@@ -34,9 +34,6 @@ _IDLE_CHANCE = 0.1
 _VOLLEY_CHANCE = 0.75
 """The chance that the work of a run comes in volleys. Otherwise it follows the timetable, like fixed work."""
 
-_TIMEOUTS_S = (0.03, 0.1, 0.3, 1.0)
-"""How long the clients with `may_time_out` wait in a run. If they always waited long, a few lost messages would end their work."""
-
 
 def is_generated(stimulus: ExternalInput) -> bool:
     """Return whether an input or an operation is from the menu."""
@@ -84,7 +81,6 @@ class GeneratedWork:
 
     Attributes:
         comes_in_volleys: whether they wait for cues.
-        timeout_s: how long a client with `may_time_out` waits for a reply.
     """
 
     def __init__(self, menu: Sequence[MenuEntry], seed: int, numbers_used: int, *, has_goals: bool) -> None:
@@ -93,7 +89,6 @@ class GeneratedWork:
         self._has_goals = has_goals
         self._size = self._choose(_SIZES)
         self.comes_in_volleys = bool(seed) and self._random() < _VOLLEY_CHANCE
-        self.timeout_s = self._choose(_TIMEOUTS_S) if seed else _TIMEOUTS_S[-1]
         sources: defaultdict[tuple[int, str], list[MenuEntry]] = defaultdict(list)
         for entry in menu:
             sources[entry.example.node, "" if entry.is_operation else entry.example.collection].append(entry)
