@@ -1,7 +1,7 @@
 """Decides how long a client with `may_time_out` waits for each generated operation.
 
 If it always waited for a second, a few lost messages would use up the time of the faults. If it never waited long, a run with slow links
-would have no answers to check. So it does what TCP does: it goes by the replies so far, and backs off after a timeout.
+would have no answers to check. So it goes by the replies so far, and waits longer after each timeout until it has had one.
 """
 
 from __future__ import annotations
@@ -11,12 +11,13 @@ from random import Random
 from bloompy.sim.simulation import Simulation
 
 LONGEST_TIMEOUT_S = 1.0
-"""The timeout of fixed operations, and of a client that has had no reply yet."""
+"""The timeout of fixed operations, and the longest for any other."""
 
-_MARGINS = (1.5, 3, 10, 1_000)
-"""In each run, clients wait one of these multiples of the time that replies take."""
+_MARGINS = (1.5, 1.5, 2, 2, 4, 100)
+"""In each run, clients wait one of these multiples of the time that a reply takes."""
 
-_SHORTEST_TIMEOUT_S = 0.002
+_LEAST_REPLY_LATENCIES = 50
+"""We assume that a reply takes at least this many times the latency of a link, because faults delay many frames."""
 
 
 class ClientTimeout:
@@ -25,25 +26,24 @@ class ClientTimeout:
     def __init__(self, sim: Simulation) -> None:
         self._decisions = sim._decisions
         self._margin = Random(f"{sim.seed} timeouts").choice(_MARGINS)
-        self._reply_s: float | None = None  # a moving average
-        self._next_s = LONGEST_TIMEOUT_S
+        self._least_reply_s = _LEAST_REPLY_LATENCIES * (sim.network.default_latency_s or 0.001)
+        self._reply_s = self._least_reply_s  # a moving average
+        self._has_had_reply = False
 
     def for_step(self, step: int) -> float:
-        """Return the timeout for the operation with this number in `sim.operations`."""
-        if self._decisions.draws is not None:
-            return self._next_s
+        """Return the timeout for the operation with this number in `sim.operations`. After the faults, a client has no reason to hurry."""
+        if self._decisions.draws is not None and not self._decisions.is_calm:
+            return min(round(self._margin * max(self._reply_s, self._least_reply_s), 6), LONGEST_TIMEOUT_S)
         return self._decisions.decide("play", ("timeout", step)) or LONGEST_TIMEOUT_S
 
     def answered(self, after_s: float) -> None:
         """Take note of a reply."""
-        self._reply_s = after_s if self._reply_s is None else (self._reply_s + after_s) / 2
-        self._set(self._margin * self._reply_s)
+        self._reply_s = (self._reply_s + after_s) / 2 if self._has_had_reply else after_s
+        self._has_had_reply = True
 
     def expired(self, step: int, timeout_s: float) -> None:
-        """Take note that the client has given up."""
+        """Take note that the client has given up. Many protocols answer no request that meets a conflict, so this needn't be too early."""
         if timeout_s < LONGEST_TIMEOUT_S:
             self._decisions.note("play", ("timeout", step), timeout_s)
-        self._set(1.5 * timeout_s)
-
-    def _set(self, timeout_s: float) -> None:
-        self._next_s = min(round(max(timeout_s, _SHORTEST_TIMEOUT_S), 6), LONGEST_TIMEOUT_S)
+        if not self._has_had_reply:
+            self._reply_s = timeout_s

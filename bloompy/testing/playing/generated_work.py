@@ -19,16 +19,16 @@ from bloompy.testing.model_checker.description.templates import Choices
 _PLAIN_TIMES = 5
 """How often each entry comes in a run without a seed, such as the first run of a campaign."""
 
-_SIZES = (6, 12, 24, 32)
+_SIZES = (6, 16, 32, 32, 40)
 """About how many pieces of work each source gets in a run."""
 
-LARGEST_SIZE = 48
+LARGEST_SIZE = 60
 """The most that one source can draw."""
 
 _WEIGHTS = (0, 1, 1, 1, 4, 4)
 """How likely an entry is in a run, compared with the others of its source."""
 
-_IDLE_CHANCE = 0.1
+_IDLE_CHANCE = 0.05
 """The chance that a source has nothing to do in a run."""
 
 _VOLLEY_CHANCE = 0.75

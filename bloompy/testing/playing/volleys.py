@@ -18,8 +18,8 @@ _USED_SHARE = 0.9
 _DIGITS = 9
 """Times have so many digits that none equals that of another event. A replay schedules them earlier, and so would break a tie otherwise."""
 
-_SPONTANEOUS_SHARE = 0.6
-_SPONTANEOUS_COUNTS = (1, 2, 5)
+_SPONTANEOUS_SHARE = 0.85
+_SPONTANEOUS_COUNTS = (4, 10, 16, 24)
 """So many cues come at random in that share of the time, because some protocols have neither ticks nor faults before their first input."""
 
 _OPENING_CHANCE = 0.8
@@ -30,7 +30,7 @@ _OTHERS_GO_ON = 0.3
 """The chance that a volley has yet another piece. The victim of an outage gets more, so that it has work which the others haven't seen."""
 
 _VOLLEYS_PER_LANE = 6
-"""In a lane with much work left, the volleys are so long that about this many would use it up."""
+"""In a lane with much work left, a fault or a rare tick releases so much that about this many volleys would use it up."""
 
 
 class Volleys:
@@ -49,12 +49,13 @@ class Volleys:
         self.has_cues = sim._listen_for_cues(self._on_cue)
         self.random = random = Random(f"{sim.seed} volleys")
         # Each run has its own temper.
-        self._chances = {"outage": 0.9, "frame": random.choice((0.3, 0.9)), "rare": random.choice((0.1, 0.3, 0.6)), "spontaneous": 1.0}
+        self._chances = {"outage": 0.9, "frame": random.choice((0.3, 0.9)), "rare": random.choice((0.1, 0.3, 0.6))}
         self._bystander_chance = random.choice((0.2, 0.6, 1.0))
         self.longest_gap_s = random.choice((1, 3, 10)) * max(sim.network.default_latency_s, 1e-4)
+        self._spontaneous_left = random.choice(_SPONTANEOUS_COUNTS)
         if self.has_cues:
-            for _ in range(random.choice(_SPONTANEOUS_COUNTS)):
-                sim.agenda.at(sim.now + _SPONTANEOUS_SHARE * for_s * random.random(), lambda: self._on_cue("spontaneous", ""), idle=True)
+            for _ in range(self._spontaneous_left):
+                sim.agenda.at(sim.now + _SPONTANEOUS_SHARE * for_s * random.random(), self._on_spontaneous_cue, idle=True)
             sim.agenda.at(self.end_s, self._release_all, idle=True)
 
     def lane(self, address: str, count: int) -> Lane:
@@ -66,8 +67,14 @@ class Volleys:
         if self.random.random() < self._chances[kind]:
             for lane in self._lanes:
                 is_victim = lane.address == address
-                if is_victim or kind == "spontaneous" or self.random.random() < self._bystander_chance:
-                    lane.begin_volley(_VICTIM_GOES_ON if is_victim and kind == "outage" else _OTHERS_GO_ON)
+                if is_victim or self.random.random() < self._bystander_chance:
+                    lane.begin_volley(_VICTIM_GOES_ON if is_victim and kind == "outage" else _OTHERS_GO_ON, _VOLLEYS_PER_LANE)
+
+    def _on_spontaneous_cue(self) -> None:
+        """Begin a volley in all lanes at once, so that their work overlaps. These volleys together use up nearly all of it."""
+        for lane in self._lanes:
+            lane.begin_volley(_OTHERS_GO_ON, min(self._spontaneous_left, _VOLLEYS_PER_LANE))
+        self._spontaneous_left -= 1
 
     def _release_all(self) -> None:
         for lane in self._lanes:
@@ -106,17 +113,31 @@ class Lane:
 
     def condition_became_true(self) -> None:
         """Take note that the `when` of the next piece has just become true."""
-        if self._volleys.random.random() < _OPENING_CHANCE:
-            self.begin_volley(_OTHERS_GO_ON)
+        if not self._credit and self._volleys.random.random() < _OPENING_CHANCE:
+            self._credit = self._volley_size(_OTHERS_GO_ON, _VOLLEYS_PER_LANE)
 
-    def begin_volley(self, goes_on: float) -> None:
-        """Release some pieces, unless a volley is still going on. `goes_on` is the least chance of each further piece."""
-        if self._left and not self._credit:
-            goes_on = max(goes_on, 1 - _VOLLEYS_PER_LANE / self._left)
-            self._credit = 1
-            while self._credit < self._left and self._volleys.random.random() < goes_on:
-                self._credit += 1
+    def begin_volley(self, goes_on: float, volleys_left: int) -> None:
+        """Release some pieces, unless the lane is still busy with earlier ones.
+
+        Args:
+            goes_on: the least chance of each further piece.
+            volleys_left: the volley is so long that about this many would use up the lane.
+        """
+        if self._left and not self._credit and not self._waiter.done():
+            self._credit = self._volley_size(goes_on, volleys_left)
             self._waiter.set_result(None)
+
+    def _volley_size(self, goes_on: float, volleys_left: int) -> int:
+        goes_on = max(goes_on, 1 - volleys_left / self._left)
+        size = 1
+        while size < self._left and self._volleys.random.random() < goes_on:
+            size += 1
+        return size
+
+    def end_volley(self) -> None:
+        """Wait for the next cue, after a timeout. Otherwise a client would spend its work on an outage, and fall out of step with the others."""
+        if self._volleys.sim.now < self._volleys.end_s:
+            self._credit = 0
 
     def release_all(self) -> None:
         """Let the remaining pieces come without waiting for a cue."""
