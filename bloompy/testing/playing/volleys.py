@@ -20,7 +20,10 @@ _DIGITS = 9
 
 _SPONTANEOUS_SHARE = 0.85
 _SPONTANEOUS_COUNTS = (4, 10, 16, 24)
-"""So many cues come at random in that share of the time, because some protocols have neither ticks nor faults before their first input."""
+"""So many cues come at random in this share of the time, because some protocols have neither ticks nor faults before their first input."""
+
+_ENCORE_CHANCES = (0.0, 0.5, 0.9, 0.97)
+"""The chance that all lanes begin another volley as soon as all have ended theirs. In a run with a high one, they contend all the time."""
 
 _OPENING_CHANCE = 0.8
 """The chance that a `when` that has just become true is a cue. It lets a new leader do some work before the next fault."""
@@ -48,10 +51,11 @@ class Volleys:
         self._lanes: list[Lane] = []
         self.has_cues = sim._listen_for_cues(self._on_cue)
         self.random = random = Random(f"{sim.seed} volleys")
-        # Each run has its own temper.
+        # Each run has its own chances, as in swarm testing.
         self._chances = {"outage": 0.9, "frame": random.choice((0.3, 0.9)), "rare": random.choice((0.1, 0.3, 0.6))}
         self._bystander_chance = random.choice((0.2, 0.6, 1.0))
         self.longest_gap_s = random.choice((1, 3, 10)) * max(sim.network.default_latency_s, 1e-4)
+        self._encore_chance = random.choice(_ENCORE_CHANCES)
         self._spontaneous_left = random.choice(_SPONTANEOUS_COUNTS)
         if self.has_cues:
             for _ in range(self._spontaneous_left):
@@ -62,6 +66,12 @@ class Volleys:
         """Return a new lane for so many pieces of work at a node."""
         self._lanes.append(Lane(self, address, count))
         return self._lanes[-1]
+
+    def lane_rests(self) -> None:
+        """Take note that a lane has begun to wait for a cue."""
+        if all(lane.is_resting for lane in self._lanes) and self.random.random() < self._encore_chance:
+            for lane in self._lanes:
+                lane.begin_volley(_VICTIM_GOES_ON, _VOLLEYS_PER_LANE)
 
     def _on_cue(self, kind: str, address: str) -> None:
         if self.random.random() < self._chances[kind]:
@@ -90,6 +100,12 @@ class Lane:
         self._left = count  # The pieces that have no time yet.
         self._credit = 0  # How many of them belong to the current volley.
         self._waiter = Answer()  # Wakes the piece that waits for a volley.
+        self._has_begun = False
+
+    @property
+    def is_resting(self) -> bool:
+        """Whether the lane has no work left, or waits for a cue."""
+        return not self._left or not self._waiter.done()
 
     async def turn(self, step: int) -> None:
         """Wait until the next piece is due. `step` is its number among the steps of `sim.operations`."""
@@ -98,7 +114,10 @@ class Lane:
         if volleys.has_cues:
             if not self._credit:
                 self._waiter = Answer()
+                if self._has_begun:
+                    volleys.lane_rests()
                 await self._waiter
+            self._has_begun = True
             self._credit -= 1
             self._left -= 1
             due_s = round(sim.now + 1e-6 + volleys.longest_gap_s * volleys.random.random(), _DIGITS)
@@ -135,7 +154,7 @@ class Lane:
         return size
 
     def end_volley(self) -> None:
-        """Wait for the next cue, after a timeout. Otherwise a client would spend its work on an outage, and fall out of step with the others."""
+        """Wait for the next cue, after a timeout. Otherwise a client would spend its work on an outage, out of step with the others."""
         if self._volleys.sim.now < self._volleys.end_s:
             self._credit = 0
 

@@ -7,9 +7,8 @@ But many deep bugs need a fault at just such a first step, several times in a ro
 from __future__ import annotations
 
 import math
+from collections.abc import Hashable
 from typing import Literal
-
-from bloompy.testing.fault_search.nemesis.tick_signatures import TickFeature
 
 type RecentScale = Literal["novel", "takeover"]
 """A way to weigh ticks by the recent ticks of the same run. A tick weighs at most 1.
@@ -38,9 +37,9 @@ class RecentTicks:
 
     def __init__(self, exposed_s: float) -> None:
         self._memory_s = max(_MEMORY_SHARE * exposed_s, 1e-6)
-        self._counts: dict[tuple[str, TickFeature | None], tuple[float, float]] = {}  # The count, and the time at which it was right.
+        self._counts: dict[tuple[str, Hashable], tuple[float, float]] = {}  # The count, and the time at which it was right.
 
-    def add(self, address: str, kind: TickFeature | None, now: float) -> float:
+    def add(self, address: str, kind: Hashable, now: float) -> float:
         """Count a tick, and return its weight on the scale "novel": 1 for the first of its kind, and 1/8 for a second right after it."""
         count, counted_s = self._counts.get((address, kind), (0.0, now))
         count *= math.exp((counted_s - now) / self._memory_s)
