@@ -191,10 +191,14 @@ class _LinearizabilityCheck:
         if len(failed) > 1:
             others = "1 other key is" if len(failed) == 2 else f"{len(failed) - 1:,} other keys are"
             violations.append(Violation("more", f"{others} not linearizable either"))
+        diagnosis = self.model.diagnose(self.history.until(end))
+        if diagnosis.cause:
+            violations.append(Violation("likely cause", diagnosis.cause))
         return Linearizability(
             "linearizable",
-            False,
+            None if diagnosis.doubt else False,
             tuple(violations),
+            diagnosis.doubt,
             counts={"operations": len(self.history)},
             history=self.history,
             key=key,

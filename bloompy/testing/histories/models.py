@@ -15,13 +15,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable
 from enum import Enum
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from attrs import frozen
 
 from bloompy.errors import UsageError
 from bloompy.testing.histories.operation import Operation, literal
 from bloompy.testing.histories.shared_sets import toggled
+
+if TYPE_CHECKING:
+    from bloompy.program import Bloom
+    from bloompy.testing.histories.history import History
 
 __all__ = [
     "DONE",
@@ -38,6 +42,7 @@ __all__ = [
     "performed",
     "queue",
     "register",
+    "service",
 ]
 
 
@@ -66,6 +71,22 @@ def _no_key(operation: Operation) -> Any:
     return None
 
 
+class Diagnosis(NamedTuple):
+    """What a model can tell about a history that doesn't fit it.
+
+    Attributes:
+        cause: a sentence about the likely cause, or "".
+        doubt: why the history may be right after all, or "". With a doubt, the verdict is "unknown".
+    """
+
+    cause: str = ""
+    doubt: str = ""
+
+
+def _no_diagnosis(history: History) -> Diagnosis:
+    return Diagnosis()
+
+
 @frozen
 class Model:
     """What a correct system does, operation by operation.
@@ -82,6 +103,7 @@ class Model:
         show: returns a state as text.
         single: a simpler model for the operations of one key. If it is None, this model is used for single keys too.
         process_matters: whether `step` reads `operation.process`.
+        diagnose: explains a history that doesn't fit, given its part up to the first wrong answer. Only `service` needs this.
     """
 
     name: str
@@ -93,6 +115,7 @@ class Model:
     show: Callable[[Any], str] = literal
     single: Model | None = None
     process_matters: bool = True
+    diagnose: Callable[[History], Diagnosis] = _no_diagnosis
 
 
 def performed(
@@ -387,3 +410,33 @@ def append_list() -> Model:
         raise _unknown_operation("list", operation, "append, read")
 
     return performed("list", (), perform, observers={"read"})
+
+
+def service(program: type[Bloom], /, **params: Any) -> Model:
+    """Return the specification of a service, which is its own class when it runs alone, with one call at a time and no faults.
+
+        model.add(Office, "office")
+        model.add_client("ann", "office", ("book", {"seat": 7, "buyer": "ann"}), ("sold", {"seat": 7}))
+        model.every_history("atomic", lambda history: linearizable(history, models.service(Office)))
+
+    The history must have the form that `Model.add_client` describes. Each call runs until all its consequences have ended, including
+    messages that the class sends to itself. A call that waits takes effect at a moment when the class would answer it at once.
+
+    The class alone has no peers, and its clock stands still, so no timer fires and no row expires. If a history doesn't fit, and one of
+    its answers may depend on such a thing, on `self.rand` or on a call that was still waiting, the verdict is "unknown" and says why.
+
+    Args:
+        program: a class with operations or public collections. A replicated or partitioned class stands for its single node.
+        **params: values for the params of the class. If its answers depend on its address, also pass `me`.
+
+    Raises:
+        UsageError: the class offers nothing to clients.
+    """
+    # These modules need the whole language and runtime, which the other models don't.
+    from bloompy.program import Bloom
+    from bloompy.runtime.groups.shape import single_node_class
+    from bloompy.testing.histories.service_model import service_model
+
+    if not (isinstance(program, type) and issubclass(program, Bloom)):
+        raise UsageError(f"models.service needs the class of a service, but got {program!r:.80}", hint="write models.service(Office)")
+    return service_model(single_node_class(program)(**params), knows_address="me" in params)
