@@ -167,6 +167,7 @@ assert model.explore().ok
 _OFFICE_MODEL = """
 from bloompy import Bloom, operation, table
 from bloompy.testing.model_checker import Model
+from bloompy.testing.histories import linearizable, models
 
 class Office(Bloom):
     sold = table("seat: int -> owner: str", public=True)
@@ -282,7 +283,8 @@ _CORE = {
     **_each(_MODEL_WITH_TIMERS, _MODEL_METHODS, "timer timeouts"),
     **_each(f"{_ELECTION}\nassert model.explore().ok\n", _PROPERTY_METHODS, "eventually eventually_always"),
     f"{_WORK_METHODS}.client": f"{_REGISTER}\nSAMPLE\nmodel.every_history('correct', is_linearizable)\nassert model.explore().ok\n",
-    f"{_SERVICE_METHODS}.add_client": f"{_OFFICE_MODEL}\nSAMPLE\nassert model.explore().ok\n",
+    **_each(f"{_OFFICE_MODEL}\nSAMPLE\nassert model.explore().ok\n", _SERVICE_METHODS, "add_client linearizable"),
+    "bloompy.testing.histories.models.service": f"{_OFFICE_MODEL}\nSAMPLE\nassert model.explore().ok\n",
     f"{_PROPERTY_METHODS}.every_history": f"{_REGISTER}{_REGISTER_CLIENT}\nSAMPLE\nassert model.explore().ok\n",
     f"{_DESCRIPTION}.view.View": _MODEL.replace("SAMPLE", "SAMPLE\nmodel.sometimes('arrives', everyone_who_is_up_has_the_post)"),
     f"{_DESCRIPTION}.view.View.all": f"{_ELECTION}\nmodel.always('safe', at_most_one_leader)\nassert model.explore().ok\n",

@@ -56,8 +56,8 @@ class EarlyAnswer(Store):
         self.stored <+- ((w.key, w.value) for w in self.later)
 
 
-class StaleCache(Store):
-    """Forgets to update its cache, which only shows when a crash has emptied it."""
+class LazyUpdate(Store):
+    """Writes only the first value of a key through to its disk."""
 
     cache = table("key: str -> value: int")
 
@@ -101,14 +101,14 @@ class BlindWriteBehind(WriteBehind):
 
 
 class Primary(Store):
-    """Copies each write to a backup, but doesn't wait for that."""
+    """Copies each write to a peer, but doesn't wait for that, so the peer's reads may be stale."""
 
-    backup = param("")
+    peer = param("")
     copy = channel("@to, key: str, value: int")
 
     @rule
     def replicate(self):
-        self.copy <~ ((self.backup, p.key, p.value) for p in self.put)
+        self.copy <~ ((self.peer, p.key, p.value) for p in self.put)
         self.stored <+- ((c.key, c.value) for c in self.copy)
 
 
@@ -164,3 +164,44 @@ class Commands(Bloom):
         if isinstance(command, Put):
             self.stored <+- (command.key, command.value)
         return old
+
+
+class Volatile(Bloom):
+    sold = table("seat: int -> owner: str", public=True)
+
+    @operation
+    def book(self, seat: int, buyer: str) -> str:
+        if seat in self.sold:
+            return self.sold[seat].owner
+        self.sold <+ (seat, buyer)
+        return buyer
+
+
+class Careless(Bloom):
+    """Fails if it is asked for a key that it doesn't have."""
+
+    stored = table("key: str -> value: int", durable=True)
+
+    @operation
+    def put(self, key: str, value: int) -> None:
+        self.stored <+- (key, value)
+
+    @operation
+    def get(self, key: str) -> int:
+        return self.stored[key].value
+
+
+class Line(Bloom):
+    """A queue."""
+
+    items = table("-> waiting: tuple[int, ...]", default=(), durable=True)
+
+    @operation
+    def push(self, item: int) -> None:
+        self.items <+- ((*self.items.waiting, item),)
+
+    @operation
+    def pop(self) -> int | None:
+        waiting = self.items.waiting
+        self.items <+- (waiting[1:],)
+        return waiting[0] if waiting else None

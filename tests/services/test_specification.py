@@ -3,6 +3,7 @@
 from random import Random
 
 import pytest
+from attrs import evolve
 
 from bloompy import Bloom, bootstrap, channel, expired, interface, loopback, module, operation, param, periodic, rule, scratch, table
 from bloompy.errors import DoubtfulTest, UsageError
@@ -110,6 +111,17 @@ def test_a_call_runs_once_in_each_state(monkeypatch):
     assert linearizable(history, model)
     assert linearizable(history, model)
     assert len(set(runs)) == len(runs) < 300
+
+
+@pytest.mark.slow
+def test_the_limit_of_a_check_counts_the_calls_that_run():
+    unknown = [("book", ("Tosca", seat, "ann"), UNKNOWN) for seat in range(20)]
+    history = history_of(*unknown, ("sold", None, frozenset({("Tosca", 1, "bob")})))
+    model = models.service(Office)
+    steps = []
+    counting = evolve(model, step=lambda *arguments: steps.append(arguments) or model.step(*arguments))
+    assert linearizable(history, counting, configurations=5_000).valid is None
+    assert len(steps) < 1_000
 
 
 class Theatre(Bloom):
@@ -252,7 +264,7 @@ def test_an_answer_that_may_have_another_cause_is_no_violation(cls, params, doub
     result = linearizable(history_of(("put", 1, None), ("get", None, 0)), model)
     assert result.valid is (None if doubt else False)
     assert doubt in result.unknown
-    assert ("model.add_client" in result.unknown) == bool(doubt)
+    assert ("model.add_client" in str(result)) == bool(doubt)
     with pytest.raises(HistoryViolation, match="impossible answer: c1: get -> 0"):
         result.require()
 
@@ -306,6 +318,10 @@ def test_verdicts(cls, calls, valid):
     assert linearizable(history_of(*calls), models.service(cls)).valid is valid
 
 
+class Hasty(Cell):
+    last = table("-> value: int", durable="delayed")
+
+
 class Reserving(Office):
     @bootstrap
     def reserve(self):
@@ -324,12 +340,13 @@ class Reserving(Office):
         (ForgetfulOffice, [("book", (7, "ann"), "ann"), ("book", (7, "bob"), "eve")], ""),
         (Office, [BOOKED, ("book", ("Tosca", 7, "bob"), "bob")], ""),
         (Bank, [("move", ("a", "b", 3), 0), ("move", ("a", "b", 3), 0)], ""),  # A restart would fail with a key conflict.
+        (Hasty, [("put", 1, None), ("put", 2, None), ("get", None, 1)], 'changes of last, because of durable="delayed"'),
         (Reserving, [("free", None, None), ("sold", None, frozenset({("Tosca", 1, "king")}))], "a restart had changed the rows of sold"),
     ],
 )
 def test_a_report_says_if_a_crash_explains_the_answers(cls, calls, cause):
     result = linearizable(history_of(*calls), models.service(cls))
-    assert result.kinds == (("impossible answer", "likely cause") if cause else ("impossible answer",))
+    assert result.kinds == (("impossible answer", "possible cause") if cause else ("impossible answer",))
     assert cause in str(result)
 
 

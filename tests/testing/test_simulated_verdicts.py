@@ -183,7 +183,8 @@ NOT_NARROWING = {
     "describes the cluster, its workload or a property, as the test's author wants it": """
         random_faults.function random_faults.given random_faults.options lineage_driven.function lineage_driven.options
         add.address input.address input.collection input.operation client.address client.operations client.ask client.may_time_out
-        add_client.address add_client.service add_client.calls add_client.may_time_out
+        add_client.address add_client.service add_client.calls add_client.may_time_out add_client.times
+        linearizable.services linearizable.against
         always.name always.predicate every_history.name every_history.check sometimes.name eventually.name eventually.predicate
         leads_to.name leads_to.cause leads_to.effect eventually_always.name eventually_always.predicate
         Simulation.latency_s Simulation.limits Simulation.start_s Simulation.row_cost_s

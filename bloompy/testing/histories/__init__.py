@@ -17,6 +17,7 @@ Where to begin in the source:
 - `operation.py` and `history.py` define the data, and `result.py` defines what a checker returns.
 - `linearizability.py` is the main checker. Its search is in `linearization_search.py`.
 - `sealed_history.py` and the two monitors spare the search of a model most calls of a checker.
+- `service_model.py` makes the class of a service the model of its own histories, with `lone_service.py`.
 - `weak_history_detection.py` reports a history that could not reveal any mistake, such as one without replies.
 - `transactions/` checks isolation levels. Most other files contain one checker each.
 """

@@ -71,8 +71,8 @@ class ColumnSources:
                 yield (rule.head, position), self.of_values([value], rule)
         for expired in self._program.collections:
             if expired.kind == "expired":
-                for position in (None, *range(expired.schema.width)):
-                    yield (expired.name, position), self._sources[expired.of, position]
+                for part in (None, *range(expired.schema.width)):
+                    yield (expired.name, part), self._sources[expired.of, part]
 
     def _of_columns(self, collection: str) -> set[str]:
         return set[str]().union(*(self._sources[collection, position] for position in range(self._program.schemas[collection].width)))

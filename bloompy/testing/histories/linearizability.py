@@ -192,8 +192,7 @@ class _LinearizabilityCheck:
             others = "1 other key is" if len(failed) == 2 else f"{len(failed) - 1:,} other keys are"
             violations.append(Violation("more", f"{others} not linearizable either"))
         diagnosis = self.model.diagnose(self.history.until(end))
-        if diagnosis.cause:
-            violations.append(Violation("likely cause", diagnosis.cause))
+        violations += [Violation(kind, text) for kind, text in (("possible cause", diagnosis.cause), ("hint", diagnosis.remedy)) if text]
         return Linearizability(
             "linearizable",
             None if diagnosis.doubt else False,

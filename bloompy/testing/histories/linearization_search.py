@@ -118,17 +118,22 @@ class LinearizationSearch:
     def run(self, budget: SearchBudget) -> LinearizationOutcome:
         """Search until a configuration passes the last step, none is left, or the budget is spent. A later call continues the search."""
         while portion := budget.portion():
-            nodes_before, bytes_before = len(self._nodes), self._model.held_bytes
-            valid = self._expand_until(nodes_before + portion, bytes_before + budget.free_bytes)
-            budget.configurations -= len(self._nodes) - nodes_before
+            spent_before, bytes_before = self._spent, self._model.held_bytes
+            valid = self._expand_until(spent_before + portion, bytes_before + budget.free_bytes)
+            budget.configurations -= self._spent - spent_before
             budget.free_bytes -= self._model.held_bytes - bytes_before
             if valid is not None:
                 return self._outcome(valid)
         return self._outcome(None)
 
-    def _expand_until(self, max_nodes: int, max_bytes: int) -> bool | None:
+    @property
+    def _spent(self) -> int:
+        """The configurations so far, including those that stand for the slow steps of a model."""
+        return len(self._nodes) + self._model.spent
+
+    def _expand_until(self, max_spent: int, max_bytes: int) -> bool | None:
         """Expand configurations until one of the limits. Return whether the operations are linearizable, or None at a limit."""
-        while len(self._nodes) < max_nodes and self._model.held_bytes < max_bytes:
+        while self._spent < max_spent and self._model.held_bytes < max_bytes:
             node = self._pop_node()
             if node is None:
                 return False
@@ -280,6 +285,7 @@ class LinearizationSearch:
         todo = [(state, done >> self._width) for step_index, state, done in self._nodes if step_index == at]
         seen = dict.fromkeys(todo)
         max_bytes = self._model.held_bytes + budget.free_bytes
+        max_spent = self._model.spent + max(budget.configurations, 0)
         for state, used in todo:
             for move in infos:
                 next_state = self._model.step(state, move.kind)
@@ -288,7 +294,7 @@ class LinearizationSearch:
                 if not used & bit and next_state not in (IMPOSSIBLE, state) and reached not in seen:
                     seen[reached] = None
                     todo.append(reached)
-            if len(seen) > _MAX_STATES or self._model.held_bytes > max_bytes:
+            if len(seen) > _MAX_STATES or self._model.held_bytes > max_bytes or self._model.spent > max_spent:
                 return None
         texts = []
         characters = 0
@@ -304,7 +310,7 @@ class LinearizationSearch:
         at = self._furthest
         stuck = self._steps[at].operation if at < len(self._steps) else None
         order = self._order(self._final_node) if valid else ()
-        return LinearizationOutcome(valid, len(self._steps), at, order, len(self._nodes), stuck)
+        return LinearizationOutcome(valid, len(self._steps), at, order, self._spent, stuck)
 
     def _order(self, node: int) -> tuple[Operation, ...]:
         """Return the operations in the order in which they took effect on the path to `node`."""

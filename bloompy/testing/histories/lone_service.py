@@ -137,4 +137,6 @@ class LoneService:
                         if channel.schema.address is None or row[channel.schema.address] == machine.me:
                             machine.deliver(name, row)
         hint = "let a timer drive the rules that never end, or check against a class without them"
-        raise UsageError(f"{self.service.__name__} is still busy {_MAX_TICKS:,} ticks after {cause}, so it has no state to compare", hint=hint)
+        raise UsageError(
+            f"{self.service.__name__} is still busy {_MAX_TICKS:,} ticks after {cause}, so it has no state to compare", hint=hint
+        )

@@ -32,6 +32,7 @@ class MemoizedModel:
         model: the wrapped model.
         states: the states by their numbers, in the order of their discovery. State 0 is the initial state.
         classes: one operation of each class, by the number of the class.
+        spent: the cost of the transitions so far, in configurations. It stays 0 unless the model has a `step_cost`.
         held_bytes: an estimate of the memory of the states and transitions. A search adds that of its own caches.
     """
 
@@ -39,6 +40,7 @@ class MemoizedModel:
         self.model = model
         self.states: list[Any] = []
         self.classes: list[Operation] = []
+        self.spent = 0
         self.held_bytes = 0
         self._state_numbers: dict[Any, int] = {}
         self._class_numbers: dict[Hashable, int] = {}
@@ -78,6 +80,7 @@ class MemoizedModel:
                 raise
             known_states = len(self.states)
             next_state = IMPOSSIBLE if raw_state is INCONSISTENT else self._state_number(raw_state, operation)
+            self.spent += self.model.step_cost
             self.held_bytes += _TRANSITION_BYTES
             if next_state == known_states and next_state % _STATES_PER_SAMPLE == 0:
                 self.held_bytes += _STATES_PER_SAMPLE * added_bytes(raw_state, self.states[state], operation.argument, operation.result)

@@ -77,10 +77,12 @@ class Diagnosis(NamedTuple):
     Attributes:
         cause: a sentence about the likely cause, or "".
         doubt: why the history may be right after all, or "". With a doubt, the verdict is "unknown".
+        remedy: what the test can do about that doubt.
     """
 
     cause: str = ""
     doubt: str = ""
+    remedy: str = ""
 
 
 def _no_diagnosis(history: History) -> Diagnosis:
@@ -103,6 +105,7 @@ class Model:
         show: returns a state as text.
         single: a simpler model for the operations of one key. If it is None, this model is used for single keys too.
         process_matters: whether `step` reads `operation.process`.
+        step_cost: if `step` is slow, as how many configurations each of its calls counts against the limit of `linearizable`.
         diagnose: explains a history that doesn't fit, given its part up to the first wrong answer. Only `service` needs this.
     """
 
@@ -115,6 +118,7 @@ class Model:
     show: Callable[[Any], str] = literal
     single: Model | None = None
     process_matters: bool = True
+    step_cost: int = 0
     diagnose: Callable[[History], Diagnosis] = _no_diagnosis
 
 

@@ -119,6 +119,17 @@ class Recorder:
         """Append an event with the current time. The caller must hold the lock."""
         self._events.append(Event(kind, process, function, value, self._now(), error))
 
+    @property
+    def event_count(self) -> int:
+        """The number of events so far, which is also the position of the next one."""
+        return len(self._events)
+
+    def last_invocation(self, process: Process) -> int:
+        """Return the position at which the latest operation of a client began, or -1 if it has had none."""
+        with self._lock:
+            positions = reversed(range(len(self._events)))
+            return next((at for at in positions if (self._events[at].kind, self._events[at].process) == ("invoke", process)), -1)
+
     def history(self) -> History:
         """Return the history so far. Operations that are still running get the status `info` (outcome unknown)."""
         with self._lock:

@@ -77,6 +77,11 @@ def may_wait(subject: Subject) -> bool:
     return isinstance(subject, ServedOperation) and subject.declared.waits
 
 
+def waiting_operations(service: type[Any]) -> frozenset[str]:
+    """Return the names of the operations with `waits=True`."""
+    return frozenset(name for name, operation in protocol_of(service).operations.items() if may_wait(operation))
+
+
 def argument_of(subject: Subject, named: Mapping[str, Any]) -> Any:
     """Return the argument that a history has for a call with these values. Raise TypeError, RowError or UsageError if they don't fit."""
     __tracebackhide__ = True

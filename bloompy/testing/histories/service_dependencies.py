@@ -33,7 +33,9 @@ def hidden_dependencies(machine: Machine, names: Iterable[str], knows_address: b
     tick_values = {name: f"self.{name}" for name in ("now", "rand", "step", "me") if name != "me" or not knows_address}
     given = dict(_outside_influences(program, machine.timetable.periods())) | dict.fromkeys(_kept_call_ids(program), _CALL_IDS)
     sources = ColumnSources(program, given, tick_values)
-    dependencies = {name: _of_operation(sources, program, name) if is_operation(name, program.by_name) else sources.of_rows(name) for name in names}
+    dependencies = {
+        name: _of_operation(sources, program, name) if is_operation(name, program.by_name) else sources.of_rows(name) for name in names
+    }
     return {name: sorted(phrases) for name, phrases in dependencies.items() if phrases}
 
 

@@ -8,6 +8,7 @@ depend on any of these, the verdict is therefore "unknown", and says what to wri
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from itertools import chain
 from typing import Any
 
 from bloompy.base.human_readable_text import listed
@@ -18,18 +19,21 @@ from bloompy.testing.histories.lone_service import NO_ANSWER, LoneService, Table
 from bloompy.testing.histories.models import INCONSISTENT, Diagnosis, Model
 from bloompy.testing.histories.operation import Operation
 from bloompy.testing.histories.search_budget import SearchBudget
-from bloompy.testing.histories.service_calls import may_wait, observers_of, subject_of, subjects_of
+from bloompy.testing.histories.service_calls import observers_of, subjects_of, waiting_operations
 from bloompy.testing.histories.service_dependencies import hidden_dependencies
 
 _RESTART = Operation("", "a restart", status="info")
 """A crash and a restart of the node. Like any operation whose outcome is unknown, it may take effect at any time, or never."""
 _MAX_RESTARTS = 3
-_RESTART_CONFIGURATIONS = 20_000
+_RESTART_CONFIGURATIONS = 200_000
 
-_REMEDIES = (
-    "If clients aren't meant to notice that, the history below shows a bug. Otherwise, choose other calls with "
-    "model.add_client(address, service, *calls, times=None), or name a class that behaves as clients expect with "
-    "model.linearizable(service, against=…), or write a Model of your own"
+_STEP_COST = 50
+"""Running a call takes about as long as a search needs for this many configurations."""
+
+_REMEDY = (
+    "{} is compared with itself running alone, with one call at a time and a clock that stands still. If clients shouldn't notice any "
+    "difference, this is a bug. Otherwise, choose other calls with model.add_client(address, service, *calls, times=None), or name a "
+    "class that answers as they expect with model.linearizable(service, against=…), or check the history with a Model of your own."
 )
 
 
@@ -43,8 +47,16 @@ def service_model(instance: Bloom, *, knows_address: bool, other_influences: Cal
     """
     spec = _ServiceSpecification(instance, knows_address, other_influences)
     alone = spec.alone
-    name = f"service {type(instance).__name__}"
-    return Model(name, alone.initial, spec.step, observes=spec.observes, show=alone.describe, process_matters=False, diagnose=spec.diagnose)
+    return Model(
+        f"service {type(instance).__name__}",
+        alone.initial,
+        spec.step,
+        observes=spec.observes,
+        show=alone.describe,
+        process_matters=False,
+        step_cost=_STEP_COST,
+        diagnose=spec.diagnose,
+    )
 
 
 class _ServiceSpecification:
@@ -71,13 +83,10 @@ class _ServiceSpecification:
 
     def diagnose(self, history: History) -> Diagnosis:
         """Explain a history that ends with its first wrong answer."""
-        doubts = [*self._hidden_dependencies(history), *self._waits(history)]
-        if influences := list(self._other_influences()):
-            doubts.append(f"the history leaves out {listed(influences)}")
-        doubt = ""
-        if doubts:
-            doubt = f"{self._service.__name__} alone gives other answers, but {listed(doubts)}. {_REMEDIES}"
-        return Diagnosis(self._lost_rows(history), doubt)
+        cause = self._lost_rows(history)
+        left_out = (f"the history leaves out {influence}" for influence in self._other_influences())
+        doubt = next(chain(self._hidden_dependencies(history), self._waits(history), left_out), None)
+        return Diagnosis(cause) if doubt is None else Diagnosis(cause, doubt, _REMEDY.format(self._service.__name__))
 
     def _hidden_dependencies(self, history: History) -> Iterator[str]:
         # Any answer counts, and not only the last. An earlier one may have forced the search into an order that never happened.
@@ -86,11 +95,12 @@ class _ServiceSpecification:
             yield f"{name} depends on {listed(phrases)}"
 
     def _waits(self, history: History) -> Iterator[str]:
-        """Yield a phrase for each operation whose calls may have had an effect while they waited, as those of a barrier do."""
-        waiting = (operation for operation in history if may_wait(subject_of(self._service, operation.function)))
+        """Yield a phrase for each call that may have had an effect while it waited, as those of a barrier do."""
+        names = waiting_operations(self._service)
+        waiting = (operation for operation in history if operation.function in names)
         doubtful = (call for call in waiting if not call.ok or any(_overlap(call, other) for other in history if other is not call))
-        for name in dict.fromkeys(call.function for call in doubtful):
-            yield f"{name} may have had an effect while it waited"
+        for call in doubtful:
+            yield f"{call.function} may have had an effect while it waited"
 
     def _lost_rows(self, history: History) -> str:
         """If the history would be right had the node crashed, return a sentence that names the tables which it lost."""
@@ -103,7 +113,7 @@ class _ServiceSpecification:
             except Exception:  # A bootstrap rule fails on these rows, so the node could not have come back.
                 return INCONSISTENT
 
-        model = Model("restarting service", self.alone.initial, step, observes=self.observes, process_matters=False)
+        model = Model("restarting service", self.alone.initial, step, observes=self.observes, process_matters=False, step_cost=_STEP_COST)
         outcome = LinearizationSearch([*[_RESTART] * _MAX_RESTARTS, *history], model).run(SearchBudget(_RESTART_CONFIGURATIONS, None))
         lost: set[str] = set()
         tables = self.alone.initial
@@ -114,9 +124,11 @@ class _ServiceSpecification:
             tables = after
         declared = self._machine.program.by_name
         if volatile := sorted(name for name in lost if not declared[name].durable):
-            return f"The answers would fit if a crash had lost the rows of {listed(volatile)}. To keep them, write durable=True."
+            return f"The answers would fit if a crash had lost the rows of {listed(volatile)}. If they must survive, write durable=True."
         if lost:
             return f"The answers would fit if a restart had changed the rows of {listed(sorted(lost))}, as a bootstrap rule may."
+        if delayed := [name for name in self.alone.table_names if declared[name].delayed]:
+            return f'A crash can undo acknowledged changes of {listed(delayed)}, because of durable="delayed".'
         return ""
 
 

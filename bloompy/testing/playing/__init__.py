@@ -7,6 +7,7 @@ Begin with `search.py`, which has the course of a run. It uses the other files:
 - `generated_work.py` draws the work with `times=None`, and `volleys.py` releases it at faults and rare ticks.
 - `client_timeouts.py` decides when a client gives up such an operation.
 - `input_coverage.py` tells the verdict line what that work has covered.
+- `arrival_order.py` notes in which order calls reach a service, which makes their history quick to check.
 - `livelocks.py` ends a run whose messages keep causing messages.
 - `lost_inputs.py` finds the inputs that a crash has undone, so that they can come again.
 - `assumed_inputs.py` finds the goals that a run cannot expect if it leaves out inputs.

@@ -140,7 +140,7 @@ NARROWING = {
 
 _PROPERTIES = ("always", "every_step", "every_history", "sometimes", "at_end", "eventually", "leads_to", "eventually_always")
 HARMLESS = {
-    "They describe the scenario, or widen it.": ["add", "outside", "starts_late", "client", "add_client", "input(operation)", "input(optional)"],
+    "They describe the scenario, or widen it.": ["add", "outside", "starts_late", "client", "add_client", "linearizable", "input(operation)", "input(optional)"],
     "They change what is checked in each state, but not the states.": [*_PROPERTIES, "within(reads)", "Model(observe)"],
     "They can't change the verdict of a complete search.": ["Model(evaluator)", *(f"explore({name})" for name in ("progress", "walks", "seed"))],
     "They aren't part of a description.": ["number", "clusters", "replay"],

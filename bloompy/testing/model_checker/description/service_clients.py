@@ -1,4 +1,4 @@
-"""The node that `Model.add_client` adds: a client of a service, whose calls are fixed before the search begins.
+"""The node that `Model.add_client` adds: a client of a service, which makes the calls that a search hands to it.
 
 The client of `connect` is Python code, which a search can't copy. This one is a few rules that send the same requests, so it also runs
 when a simulation plays the model. Each call has a caller of its own, as it would after a timeout, and all begin at time 0.
@@ -13,19 +13,17 @@ from typing import Any
 
 from attrs import evolve
 
-from bloompy.base.human_readable_text import did_you_mean
-from bloompy.errors import RequestFailed, UsageError, Withdrawn
+from bloompy.errors import UsageError, Withdrawn
 from bloompy.language.declarations import interface, periodic, scratch, table
 from bloompy.program import Bloom
 from bloompy.program.class_cache import cached_per_class
 from bloompy.runtime.services.generated_rules import GeneratedRules
-from bloompy.runtime.services.packed_errors import unpacked_error
-from bloompy.runtime.services.protocol import OK, REFUSED, RESPONSE, ServedCollection, ServedOperation, protocol_of
-from bloompy.runtime.services.remote_operations import checked_arguments, result_of
+from bloompy.runtime.services.protocol import RESPONSE, ServedCollection, ServedOperation, protocol_of
 from bloompy.runtime.services.wording import message_text, worded_channels
 from bloompy.schema import PlainRow
 from bloompy.testing.fault_search.random_clients import Ask, Refused
-from bloompy.testing.histories.operation import Raised
+from bloompy.testing.histories.service_calls import Header, Subject, request_of, result_in, subject_of
+from bloompy.testing.model_checker.description.model import ModelDescription
 
 REPEAT_TIMER = "repeat"
 
@@ -80,59 +78,44 @@ def _request_text(service: type[Bloom], call: Sequence[Any]) -> str:
     return message_text(service, channel, request) if isinstance(request, tuple) else "a call"
 
 
-def asking(service: type[Bloom], header: PlainRow, call: object, may_time_out: bool) -> tuple[tuple[str, Any], Ask]:
-    """Check a call, and return its function and argument for the history, with the way to make it.
-
-    Args:
-        service: the class that is called.
-        header: the service's address, the client's address, and the caller.
-        call: what the user has passed to `add_client`.
-        may_time_out: as for `add_client`.
-    """
-    __tracebackhide__ = True
+def parsed_call(service: type[Bloom], call: object) -> tuple[Subject, dict[str, Any]]:
+    """Return what a call of `add_client` names, and its arguments by name. Raise UsageError if the service has no such thing."""
     match call:
         case str(name):
-            named: Mapping[str, Any] = {}
+            return subject_of(service, name), {}
         case (str(name), Mapping() as named):
-            pass
-        case _:
-            raise UsageError(f"{call!r:.80} is not a call", hint='pass a name and the arguments by name, as in ("book", {"seat": 7})')
-    protocol = protocol_of(service)
-    caller = header[-1]
-    again: PlainRow | None
-    if (collection := protocol.collections.get(name)) is not None:
-        channel = collection.read
-        request = again = channel.schema.check(name, (*header, 1, *collection.selection(named)))
-        argument: Any = tuple(collection.selected_in(request).items()) or None
-        result = partial(_rows_in, collection)
-    elif (operation := protocol.operations.get(name)) is not None:
-        channel = operation.channels[-1]
-        values = checked_arguments(operation, (), dict(named))
-        request = again = (*header, 1, 0.0, *([False] if operation.declared.waits else []), *values)
-        argument = values[0] if len(values) == 1 else values or None
-        result = partial(_result_in, service, operation)
-    else:
-        offered = [*protocol.operations, *protocol.collections]
-        hint = did_you_mean(name, offered, f"it offers {', '.join(offered)}")
-        raise UsageError(f"{service.__name__} has no operation or public collection {name!r}", hint=hint)
-    if may_time_out:
-        # A repeated request has the same effects as a slow one, so only a client that must get its answer needs to repeat.
-        is_waiting = name in protocol.operations and protocol.operations[name].declared.waits
-        again = (*header, 1, 0.0, True, *values) if is_waiting else None
-    return (name, argument), Ask("call", (caller, channel.name, request, again), "ended", result)
+            return subject_of(service, name), dict(named)
+    raise UsageError(f"{call!r:.80} is not a call", hint='pass a name and the arguments by name, as in ("book", {"seat": 7})')
 
 
-def _result_in(service: type[Bloom], operation: ServedOperation, ended: Any) -> Any:
-    if ended.status == REFUSED:
-        (raised, *_), _ = unpacked_error(ended.data)
-        return Raised(raised.rpartition(".")[2])
+def ask_for(service: type[Bloom], header: Header, function: str, argument: Any, *, repeats: bool, withdraws: bool) -> Ask:
+    """Return the way to make a call, which is given as a history has it.
+
+    Until the response comes, the client sends a withdrawal of the call if it `withdraws`, and otherwise the request again if it `repeats`.
+    """
+    subject = subject_of(service, function)
+    channel, request = request_of(subject, header, argument)
+    again = request_of(subject, header, argument, withdraws=withdraws)[1] if repeats or withdraws else None
+    _, _, caller, _ = header
+    return Ask("call", (caller, channel, request, again), "ended", partial(_result_of, service, subject))
+
+
+def _result_of(service: type[Bloom], subject: Subject, ended: Any) -> Any:
     try:
-        return result_of(service, operation, ended.status, ended.data)
+        return result_in(service, subject, ended.status, ended.data)
     except Withdrawn:
         return Refused("withdrawn")
 
 
-def _rows_in(collection: ServedCollection, ended: Any) -> frozenset[PlainRow]:
-    if ended.status != OK:
-        raise RequestFailed(f"{collection.name} cannot be read: {ended.status}", hint="select fewer rows, by the partitioning column")
-    return frozenset(map(collection.schema.row.make, collection.rows.unpack_or_nothing(ended.data)))
+def failed_request_notes(model: ModelDescription, channel: str, row: PlainRow) -> list[str]:
+    """If a message that has made a tick fail is a call from a menu, return a note on how to restrict its arguments. Otherwise none."""
+    for client in model.menu_clients:
+        service = model.services_called[client]
+        subject = protocol_of(model.members[model.number(service)].program_class).subjects.get(channel)
+        if isinstance(subject, ServedOperation) and subject.declared.arguments and row[:2] == (service, client):
+            call = f"({subject.name!r}, {{{subject.declared.arguments[-1].name!r}: …}})"
+            return [
+                f"the search has chosen this call of {subject.name}. If the service should refuse it, raise an exception. If no client "
+                f"makes it, pass values, functions or strategies, as in model.add_client({client!r}, {service!r}, {call}, times=None)"
+            ]
+    return []
