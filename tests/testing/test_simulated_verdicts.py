@@ -11,6 +11,7 @@ from bloompy.sim import Decision, Faults, Schedule, Simulation
 from bloompy.testing import lineage_driven, random_faults, run_once
 from bloompy.testing.fault_search import lineage
 from bloompy.testing.fault_search.campaign import campaign
+from bloompy.testing.fault_search.random_clients import Ask
 from bloompy.testing.model_checker import Model
 from bloompy.testing.runner_session import Session, install_session
 from bloompy_paxos import SimulatedGroup
@@ -121,6 +122,10 @@ def with_failing_node(model):
     model.input("c", "divide", 0)
 
 
+def with_client(model):
+    model.client("a", [("tell", lambda n: n)], lambda client, number, *_: Ask("tell", ("b", number), "confirm"), may_time_out=True, times=2)
+
+
 FOREVER = {"faults": mix(crashes=2, forever=1.0), "skip": "heard", "allow": "no properties", "runs": 20}
 
 NARROWING = {
@@ -154,7 +159,8 @@ NARROWING = {
     "Faults.forever": (lambda: played(**FOREVER), "a staying down"),
     "add.parameters": (lambda: played(parameters={"keep_s": 86_400}), "a possible timeout of 86400 s (the ttl_s of recent)"),
     "add.program": (with_impatient_main, "goals if a node's main coroutine times out during a long fault"),
-    "input.times": (lambda: played(lambda model: model.input("a", "say", 3, times=None)), "the input say 3 at a coming more than 5 times"),
+    "input.times": (lambda: played(lambda model: model.input("a", "say", 3, times=None)), "more than 60 inputs from one source"),
+    "client.times": (lambda: played(with_client, runs=1, faults=Faults()), "more than 2 operations and 1 input (pass times=None to let the search choose)"),
     "input.when": (lambda: played(lambda model: model.input("a", "say", 3, when=never), allow="unused input"), "the input say 3 at a"),
     "input.optional": (
         lambda: played(lambda model: model.input("a", "say", 3, optional=True), runs=1, faults=Faults()),
@@ -277,9 +283,13 @@ def test_a_campaign_that_nothing_narrows_names_nothing():
         model.timer("a", "again", times=1)
         model.timeouts(times=1)
         model.crash()
+        much_work(model)
+
+    def much_work(model):
+        model.input("a", "say", 1, times=24)
 
     assert played(describe) == "sampled 8 runs"
-    assert played(session={"runs": 9}) == "sampled 9 runs"
+    assert played(much_work, session={"runs": 9}) == "sampled 9 runs"
 
 
 class Stamp(Bloom):

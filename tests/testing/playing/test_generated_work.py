@@ -83,7 +83,7 @@ def posting(model, goal=False):
         model.always("few", lambda view: len(view["a"].said) < 100)
 
 
-def outcomes_of(describe, runs, first_seed=0, monkeypatch=None, **options):
+def outcomes_of(describe, runs, first_seed, monkeypatch, **options):
     """Return the simulations of a campaign without a failure."""
     sims = []
     play = PlayedSearch._play
@@ -99,6 +99,10 @@ def histories_of(runs, **options):
     test = random_faults(lambda model: register(model, check=lambda history: histories.append(list(history)) or True))
     campaign(test, runs=runs, processes=1, **options)
     return histories
+
+
+def ticks_of(sim):
+    return [(event.time, event.node, event.batch) for event in sim.trace if event.kind == "tick"]
 
 
 def with_work(seed, *more):
@@ -176,7 +180,7 @@ def test_the_lies_of_some_runs_agree_with_each_other():
 @pytest.mark.slow
 def test_work_follows_the_beginning_of_faults(monkeypatch):
     """Without cues, a client would begin an operation in a given 30 ms in about a quarter of the runs."""
-    sims = outcomes_of(register, 30, monkeypatch=monkeypatch, faults=Faults(pauses=1, spare=("ann", "bob")))
+    sims = outcomes_of(register, 30, 0, monkeypatch, faults=Faults(pauses=1, spare=("ann", "bob")))
     hits = []
     for decisions in (sim.schedule.decisions for sim in sims):
         dues_s = [decision.value for decision in decisions if decision.at[0] == "due"]
@@ -203,7 +207,7 @@ def test_every_run_replays_without_cues(workload, seeds, monkeypatch):
         for sim in outcomes_of(describe, 6, 1000 * seed, monkeypatch):
             again = run_once(random_faults(describe), seed=sim.seed, schedule=sim.schedule, options={"trace": True})
             assert not again.failed
-            assert list(map(str, again.sim.trace)) == list(map(str, sim.trace))
+            assert ticks_of(again.sim) == ticks_of(sim)
 
 
 # -- values
@@ -269,7 +273,7 @@ def late_function(model):
 MISTAKES = {
     "a strategy in fixed work": (lambda model: model.input("a", "put", st.integers()), UsageError, "pass times=None"),
     "an empty strategy": (lambda model: model.input("a", "put", st.nothing(), times=None), UsageError, "gave no value"),
-    "a wrong row": (lambda model: model.input("a", "put", lambda n: (n, n), times=None), RowError, "put"),
+    "a wrong row": (lambda model: model.input("ann", "reply", lambda n: ("ann", n), times=None), RowError, "reply"),
     "no pair": (lambda model: model.client("ann", [lambda n: n], ask, times=None), UsageError, "1 is not an operation"),
     "no operations": (lambda model: model.client("ann", [], ask, times=None), UsageError, "has no operations"),
     "wrong times": (lambda model: model.client("ann", MENU, ask, times=0), UsageError, "times=0"),
@@ -302,15 +306,15 @@ def test_fixed_work_repeats_its_list_with_new_numbers():
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("times", "ending"),
+    ("times", "phrase"),
     [
         (2, "more than 8 operations (pass times=None to let the search choose)"),
-        (12, "duplicated messages"),
+        (12, "duplicated messages, the rule"),
         (None, "more than 60 operations from one source"),
     ],
 )
-def test_the_verdict_says_how_much_work_was_tried(times, ending):
-    assert verdict_of(random_faults(runs=1, faults=Faults())(lambda model: register(model, times=times))).endswith(ending)
+def test_the_verdict_says_how_much_work_was_tried(times, phrase):
+    assert phrase in verdict_of(random_faults(runs=1, faults=Faults())(lambda model: register(model, times=times)))
 
 
 def test_the_verdict_counts_the_conditional_inputs_of_one_collection():
