@@ -97,7 +97,7 @@ class GeneratedWork:
         self._seed = seed
 
     def with_fixed(self, declared: Sequence[ExternalInput]) -> list[Piece]:
-        """Return all the work of the run, given the `declared_work` of its model. That of each source is in the order in which it comes."""
+        """Return all the work of the run, given what its model has declared. That of each source is in the order in which it comes."""
         # In a plain run, a constant input keeps its place among the fixed ones, because a token names the steps that it skips by position.
         in_place = [stimulus for stimulus in declared if not is_generated(stimulus) or (stimulus.no < 0 and not self._seed)]
         fixed = [Piece(MenuEntry(stimulus, None)) for stimulus in in_place for _ in range(plain_times(stimulus))]

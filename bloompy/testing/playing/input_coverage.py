@@ -34,7 +34,7 @@ def name_of(model: PlayedModel, stimulus: ExternalInput) -> str:
 
 def note_work(model: PlayedModel, enabled: Collection[Key], given: Collection[Key], allow: Collection[str]) -> None:
     """Record which inputs could have come in a run, and which did. A campaign fails if one comes in no run, unless the test allows that."""
-    work = model.declared_work()
+    work = model._declared_work()
     inputs = [stimulus for stimulus in work if not isinstance(stimulus, ClientOperation)]
     # A lying node has dozens of inputs for one collection, so the verdict counts those.
     conditional = Counter((stimulus.node, stimulus.collection) for stimulus in inputs if stimulus.when is not None)

@@ -18,7 +18,7 @@ from bloompy.errors import UsageError
 from bloompy.program import Bloom
 from bloompy.runtime.groups.shape import single_node_class
 from bloompy.testing.model_checker.description.deadlines import WAITERS
-from bloompy.testing.model_checker.description.stimuli import ClientOperation, ExternalInput, TimerFiring
+from bloompy.testing.model_checker.description.stimuli import ClientOperation, TimerFiring
 from bloompy.testing.model_checker.description.templates import Choices, filled
 from bloompy.testing.model_checker.description.work import WorkDescription
 
@@ -105,19 +105,14 @@ class ServiceDescription(WorkDescription):
 
         self.every_history(f"{listed(services)} {'is' if len(services) == 1 else 'are'} linearizable", check)
 
-    def _work(self) -> list[ExternalInput]:
-        """Return the fixed inputs and operations, and an example of each entry of the menu."""
-        fixed = (stimulus for member in self.members for stimulus in member.inputs if isinstance(stimulus, ExternalInput))
-        return [*fixed, *(entry.example for entry in self.menu)]
-
     def _other_clients(self, services: Sequence[str]) -> set[str]:
-        clients = {self.members[piece.node].address for piece in self._work() if isinstance(piece, ClientOperation)}
+        clients = {self.members[piece.node].address for piece in self._declared_work() if isinstance(piece, ClientOperation)}
         return {client for client in clients if self.services_called.get(client) not in services}
 
     def _unrecorded_influences(self, services: Sequence[str], is_own_class: bool) -> Iterator[str]:
         """Yield a phrase for everything in the model that may change these services, and that their history lacks."""
         if is_own_class:
-            with_inputs = {self.members[piece.node].address for piece in self._work()}
+            with_inputs = {self.members[piece.node].address for piece in self._declared_work()}
             yield from (f"the inputs of {service}" for service in services if service in with_inputs)
         else:  # A simpler class promises that inputs don't matter, but it doesn't show that the nodes exchange messages.
             others = (service for service in self.services_called.values() if service not in services)

@@ -152,6 +152,11 @@ class WorkDescription(RequirementDescription):
             example = self._add_to_menu(make) if times is None else self._add_stimulus(make(self._next_choices()))
             self._late_binding.add_predicate(f"the result of {example.function} at {address}", example.result)
 
+    def _declared_work(self) -> list[ExternalInput]:
+        """Return the fixed inputs and operations, and an example for each entry of the menu."""
+        stimuli = [stimulus for member in self.members for stimulus in member.inputs if isinstance(stimulus, ExternalInput)]
+        return [*stimuli, *(entry.example for entry in self.menu if entry.make is not None)]
+
     def _check_template(self, title: str, template: Any, times: int | None) -> bool:
         """Return whether a template is a constant. Raise UsageError if fixed work would have the same random value in every run."""
         parts = list(open_parts(template))
