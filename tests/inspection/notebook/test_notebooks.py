@@ -77,4 +77,4 @@ def text_of(outputs: list[Output]) -> list[str]:
             shown.append("".join(output["traceback"]))
         else:
             shown.append("".join(output["data"].get("text/plain", [])))
-    return [re.sub(r"\b(runs? in|runs?,|evaluated in) [\d.e+-]+ s\b", r"\1 … s", text) for text in shown]
+    return [re.sub(r"\b(runs? in |runs?, |runs? \(|evaluated in )[\d.e+-]+ s\b", r"\1… s", text) for text in shown]
