@@ -181,7 +181,9 @@ def _ask_the_condition(run: SteppedRun, error: BaseException, wrong: WrongRows) 
             wrong.lines += _holdings(run, [answer.root], "fails on")
         else:
             rows_at_end = [fact.row for fact in run.facts(answer.root.node, answer.root.collection)]
-            wrong.lines += _holdings(run, [answer.root], "has" if answer.root.row in rows_at_end else "had")
+            verb = "has" if answer.root.row in rows_at_end else "had"
+            # The message of a service reads as a sentence, such as "book returns 7".
+            wrong.lines += _holdings(run, [answer.root], "saw that" if answer.root.words else verb)
             wrong.present.append(answer.root)
 
 
