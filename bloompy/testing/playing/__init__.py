@@ -10,7 +10,7 @@ Begin with `search.py`, which has the course of a run. It uses the other files:
 - `arrival_order.py` notes in which order calls reach a service, which makes their history quick to check.
 - `livelocks.py` ends a run whose messages keep causing messages.
 - `lost_inputs.py` finds the inputs that a crash has undone, so that they can come again.
-- `assumed_inputs.py` finds the goals that a run cannot expect if it leaves out inputs.
+- `omissions.py` leaves out inputs, and `assumed_inputs.py` finds the goals that a run then cannot expect.
 - `views.py` shows simulated nodes as the view of a model, and `properties.py` checks the properties on that view.
 - `permanent_crashes.py` decides which nodes stay down when the faults end.
 - `patience.py` decides how long a goal may take, and must last. `timeout_effects.py` finds the timeouts that can change it.

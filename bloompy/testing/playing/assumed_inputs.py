@@ -25,7 +25,7 @@ def goals_that_assume_inputs(play: Callable[..., None], options: Mapping[str, An
     Args:
         play: plays the test in a simulation, and leaves out the goals that its argument `unchecked_goals` names.
         options: the test's arguments for its simulations.
-        input_count: how many inputs the test has. They are the first operations of a run.
+        input_count: how many steps to leave out. The inputs of the test are the first, and the operations of its clients follow.
     """
     no_inputs = Schedule(tuple(Decision("skip", (number,), True) for number in range(1, input_count + 1)))
     plan = Plan(schedule=no_inputs, options=options, untraced=True)

@@ -174,6 +174,19 @@ def test_the_lies_of_some_runs_agree_with_each_other():
     assert {1, 3} <= set(clients)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("assumes_work", [False, True])
+def test_a_missed_goal_shrinks_its_work_unless_a_goal_counts_on_some(assumes_work):
+    def describe(model):
+        model.add(Keeps, "a")
+        model.input("a", "put", lambda n: n, times=None)
+        model.eventually_always("fits", lambda view: assumes_work <= len(view["a"].kept) < 3)
+
+    outcome = campaign(random_faults(describe), faults=Faults()).failure.outcome
+    assert len(outcome.sim["a"].kept) == (5 if assumes_work else 3)
+    assert not any("optional=False" in note for note in getattr(outcome.error, "__notes__", ()))
+
+
 # -- when it comes
 
 
