@@ -123,15 +123,15 @@ class Shrunk:
             return ""
         if not self.repeats:
             return "The same faults did not make it fail again, so the test is not deterministic. Use --bloompy-twice to find the cause."
-        before = fault_count(self.before)
-        after = fault_count(self.outcome)
         effort = f"{counted(self.runs, 'run')} ({self.seconds:.2g} s)"
+        counters = {"fault": fault_count, "operation": operation_count}
+        sizes = [(noun, count(self.before), count(self.outcome)) for noun, count in counters.items()]
         if self.complete:
-            sizes = ("fault", before, after), ("operation", operation_count(self.before), operation_count(self.outcome))
             gains = [f"{counted(old, noun)} to {new}" for noun, old, new in sizes if new < old]
             return f"Shrinking reduced {' and '.join(gains)} in {effort}." if gains else ""
         end = f"was stopped by {stopper}" if is_stopped else "reached its limit"
-        return f"Shrinking {end} after {effort}, with {after} of {counted(before, 'fault')} left."
+        left = " and ".join(f"{new} of {counted(old, noun)}" for noun, old, new in sizes if old)
+        return f"Shrinking {end} after {effort}, with {left} left." if left else f"Shrinking {end} after {effort}."
 
     @fitted_to_stdout
     def __str__(self) -> str:

@@ -159,6 +159,24 @@ def test_long_runs_reach_the_limit_sooner(monkeypatch):
     assert runs_with(300) == (5, False)
 
 
+@pytest.mark.parametrize(("faults", "operations", "end"), [
+    (0, 0, " s)."),
+    (1, 0, ", with 1 of 1 fault left."),
+    (0, 3, ", with 3 of 3 operations left."),
+    (1, 3, ", with 1 of 1 fault and 3 of 3 operations left."),
+])
+def test_unfinished_shrinking_counts_what_the_run_has(faults, operations, end):
+    def test(sim):
+        sim.add(Echo, "a")
+        sim.integer(0, 9)
+        list(sim.operations(operations, int))
+        sim.run(until=2)
+        raise AssertionError
+
+    pauses = [Decision("pause", ("a", 1), [0.5, 1.0])] * faults
+    assert str(shrink(test, failure(test, Decision("draw", (1,), 5), *pauses), runs=1)).endswith(end)
+
+
 class Echo(Bloom):
     ball = channel("@to, sender")
 

@@ -52,7 +52,7 @@ def _faults(schedule):
     return [decision for decision in schedule.decisions if decision.kind not in ("draw", "skip")]
 
 
-@FRAME(rf"Shrinking (?:reduced {COUNT} faults? to|reached its limit after .*, with) ({COUNT}) (?:in {COUNT} runs? \(\S+ s\)|of {COUNT} faults? left)\.")
+@FRAME(rf"Shrinking reduced {COUNT} faults? to ({COUNT}) in {COUNT} runs? \(\S+ s\)\.")
 def shrinking(record, count):
     return number(count) == len(_faults(record.sim.schedule))
 
@@ -61,6 +61,11 @@ def shrinking(record, count):
 def shrinking_of_operations(record, faults, operations):
     skipped = sum(decision.kind == "skip" for decision in record.sim.schedule.decisions)
     return number(operations) == record.sim.operation_count - skipped and (faults is None or shrinking(record, faults))
+
+
+@FRAME(rf"Shrinking reached its limit after {COUNT} runs? \(\S+ s\)(?:, with (?:({COUNT}) of {COUNT} faults? )?(?:and )?(?:({COUNT}) of {COUNT} operations? )?left)?\.")
+def unfinished_shrinking(record, faults, operations):
+    return shrinking(record, faults or "0") and shrinking_of_operations(record, None, operations or "0")
 
 
 @FRAME(rf"(?:A run of|.*: it is true after) ({COUNT}) steps?(?: fails: .*)?")
