@@ -284,15 +284,16 @@ def report_width() -> int:
 def shorten_tracebacks(error: BaseException) -> None:
     """Remove bloompy's own frames from the tracebacks of `error` and of its causes.
 
-    If `error` itself has only frames of bloompy, it keeps its whole traceback.
+    If that would leave no frame in any of them, `error` keeps its whole traceback, because the bug may then be ours.
     """
-    error.with_traceback(_traceback_without_bloompy(error) or error.__traceback__)
-    seen = {id(error)}
-    cause = error.__cause__ or error.__context__
-    while cause is not None and id(cause) not in seen:
-        seen.add(id(cause))
-        cause.with_traceback(_traceback_without_bloompy(cause))
-        cause = cause.__cause__ or cause.__context__
+    whole = error.__traceback__
+    chain: dict[int, BaseException] = {}
+    link: BaseException | None = error
+    while link is not None and id(link) not in chain:
+        chain[id(link)] = link.with_traceback(_traceback_without_bloompy(link))
+        link = link.__cause__ or link.__context__
+    if all(shortened.__traceback__ is None for shortened in chain.values()):
+        error.with_traceback(whole)
 
 
 def _traceback_without_bloompy(error: BaseException) -> TracebackType | None:
