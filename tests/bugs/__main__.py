@@ -6,12 +6,12 @@ import argparse
 import math
 import statistics
 
-from tests.bugs.measuring import MODELS, NAMES, UNSEEN, UNSEEN_MODELS, measure
+from tests.bugs.measuring import DEEP_MODELS, MODELS, NAMES, UNSEEN, UNSEEN_MODELS, measure
 
 
 def main():
     parser = argparse.ArgumentParser(prog="python -m tests.bugs", description=__doc__)
-    parser.add_argument("words", nargs="*", help="only the bugs whose folder or name has one of these words")
+    parser.add_argument("words", nargs="*", help="only the bugs whose folder or name has one of these words; only a word selects those in deep")
     parser.add_argument("--unseen", action="store_true", help="only the bugs that the search was not tuned on")
     parser.add_argument("--campaigns", type=int, default=10, help="how many campaigns each bug gets")
     parser.add_argument("--first", type=int, default=0, help="the number of the first campaign, for other seeds")
@@ -19,9 +19,11 @@ def main():
     parser.add_argument("--repaired", action="store_true", help="run the repaired programs, in which nothing must be found")
     given = parser.parse_args()
     forms = {"sim": UNSEEN if given.unseen else NAMES, "model": UNSEEN_MODELS if given.unseen else MODELS}
+    if given.words:
+        forms["deep model"] = DEEP_MODELS
     chosen = {form: [name for name in known if not given.words or any(word in name for word in given.words)] for form, known in forms.items()}
     if not any(chosen.values()):
-        parser.error(f"no bug has such a name; there are {', '.join([*forms['sim'], *forms['model']])}")
+        parser.error(f"no bug has such a name; there are {', '.join(name for known in forms.values() for name in known)}")
     for form, names in chosen.items():
         if names:
             report(form, names, given)

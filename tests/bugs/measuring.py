@@ -4,7 +4,8 @@ Each module in a folder here has BUGGY, REPAIRED, FAULTS and `scenario(sim, prog
 the bug. Most have a WITNESS too, the replay token of a run that shows the bug.
 
 The modules in `models` have the form of test that the manual teaches: `Buggy`, `Repaired`, `describe(model, program)`, and the OPTIONS of
-`@random_faults`. The two forms get different runs, so they are measured separately.
+`@random_faults`. The two forms get different runs, so they are measured separately. Those in `deep` have the same form, but leave the
+work to the search unless `describe` gets a number as `times`. They are a third corpus, which is measured only on request.
 
 Each other folder has the bugs of one kind of system. All but those of `AIMED_AT` were written without knowledge of the search.
 """
@@ -23,12 +24,15 @@ from bloompy.testing import random_faults
 from bloompy.testing.fault_search.running import replay
 from tests.campaigns.cpu_limit import campaign_within
 
-_OTHER_CORPORA = ("models", "unseen_timeouts")
+_OTHER_CORPORA = ("deep", "models", "unseen_timeouts")
 NAMES = sorted(f"{path.parent.name}.{path.stem}" for path in Path(__file__).parent.glob("*/*.py") if path.parent.name not in _OTHER_CORPORA)
 """The folder and the module of each bug whose test drives a `sim`, such as "primary_backup.kip101"."""
 
 MODELS = sorted(f"models.{path.stem}" for path in Path(__file__).parent.glob("models/*.py"))
 """The bugs whose tests take a `model`. A language model wrote them with only the manual."""
+
+DEEP_MODELS = sorted(f"deep.{path.stem}" for path in Path(__file__).parent.glob("deep/*.py"))
+"""Published protocols with generated work, also written with only the manual. The search was not tuned on them."""
 
 UNSEEN_MODELS = [
     "models.at_most_once",

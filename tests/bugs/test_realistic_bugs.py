@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from bloompy.errors import ClusterViolation
 from bloompy.testing.fault_search.running import replay
-from tests.bugs.measuring import AIMED_AT, MODELS, NAMES, UNSEEN, load, measure, scenario_of
+from bloompy.testing.histories import HistoryViolation
+from tests.bugs.measuring import AIMED_AT, DEEP_MODELS, MODELS, NAMES, UNSEEN, load, measure, scenario_of
 
 QUICK = ["primary_backup.memory_ack", "locks.lease_pause", "messaging.expired_reply", "key_value_stores.pruned_tombstone"]
 """Bugs that need a late crash, a pause at a rare moment, or a fault that outlasts a timeout. They are found within a few runs."""
@@ -99,3 +101,11 @@ def test_the_default_test_of_a_model_finds_the_bug_and_passes_its_repair(seeds):
     for name in seeds.cases(sorted(MODELS, key=SELDOM_FOUND_MODELS.__contains__)):
         scenario_of(load(name), repaired=True)()
         assert name in SELDOM_FOUND_MODELS or any(measure(name, 1, first=first).finds for first in range(3)), name
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", DEEP_MODELS)
+def test_the_witness_of_a_deep_model_violates_safety_unless_it_is_repaired(name):
+    bug = load(name)
+    assert isinstance(replay(scenario_of(bug), bug.WITNESS).error, ClusterViolation | HistoryViolation)
+    assert not replay(scenario_of(bug, repaired=True), bug.WITNESS).failed
