@@ -61,6 +61,8 @@ def test_the_second_start_compiles_nothing(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("obstacle", ["none", "variable", "file", "read-only"])
 def test_a_file_goes_to_the_user_only_if_it_cannot_go_beside_the_bytecode(cache: Path, monkeypatch: pytest.MonkeyPatch, obstacle: str) -> None:
+    monkeypatch.delenv("BLOOMPY_CACHE_DIR")
+    monkeypatch.setenv("XDG_CACHE_HOME", str(cache))
     monkeypatch.setattr(sys, "dont_write_bytecode", obstacle == "variable")
     if obstacle == "file":
         (cache.parent / "bytecode").touch()
@@ -71,9 +73,20 @@ def test_a_file_goes_to_the_user_only_if_it_cannot_go_beside_the_bytecode(cache:
     assert (cache.exists(), (cache.parent / "bytecode").is_dir()) == (obstacle != "none", obstacle == "none")
 
 
+@pytest.mark.parametrize("is_usable", [True, False])
+def test_a_chosen_folder_comes_before_the_bytecode(cache: Path, monkeypatch: pytest.MonkeyPatch, is_usable: bool) -> None:
+    monkeypatch.setattr(sys, "dont_write_bytecode", False)
+    if not is_usable:
+        cache.touch()
+    assert entry(cache).save("kept")
+    assert entry(cache).load() == "kept"
+    assert (cache.parent / "bytecode").exists() != is_usable
+
+
 def test_the_files_of_an_installation_serve_until_the_user_has_newer_ones(cache: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as patch:
         patch.setattr(sys, "dont_write_bytecode", False)
+        patch.setenv("BLOOMPY_CACHE_DIR", "off")
         entry(cache).save("installed")
     assert entry(cache).load() == "installed"
     entry(cache).save("newer")
