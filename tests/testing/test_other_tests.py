@@ -138,6 +138,19 @@ def test_the_last_collections_are_skipped_only_if_nobody_can_tell(tmp_path, left
         assert (tmp_path / "out").read_text() == "kept"
 
 
+@pytest.mark.slow
+def test_the_open_files_of_a_crashed_server_need_no_collection(tmp_path):
+    (tmp_path / "test_crash.py").write_text(
+        "from bloompy_fs import LocalCluster\n"
+        "def test_crash(sim):\n"
+        "    with LocalCluster(1, sim=sim) as cluster:\n"
+        "        cluster.kill_datanode(next(iter(cluster.datanodes)))\n"
+    )
+    environment = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    output = subprocess.check_output([sys.executable, "-c", MAIN], cwd=tmp_path, env=environment, text=True)
+    assert output.splitlines()[-1] == "frozen at the exit: True"
+
+
 @pytest.mark.parametrize("aging", ["", "gc.collect(0)", "gc.collect()", "gc.freeze(); gc.unfreeze()"])
 def test_a_file_that_is_opened_after_the_session_is_flushed(tmp_path, aging):
     (tmp_path / "test_notes.py").write_text(ONLY_OURS)
