@@ -29,7 +29,7 @@ Other parts build on these:
 - `flows` compiles rules that read files into MapReduce jobs.
 - `online` provides partial results, and `executor` runs function calls on the cluster.
 - `streaming` runs other programs as tasks, and `mrjob` uses it to run classes written for mrjob.
-- `cluster` starts a cluster on this machine. `hosted` starts TaskTrackers on Ray and Dask.
+- `cluster` starts a cluster on this machine, which `local_runs` spares a small job. `hosted` starts TaskTrackers on Ray and Dask.
 - `extending` has the base class for your own features of the JobTracker, and `supervision` limits the harm of their mistakes.
 - `boom` has a small JobTracker for study, and `boom_options` refuses what it lacks.
 - `simulation` tries scheduling policies on simulated clusters.

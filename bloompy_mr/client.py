@@ -21,7 +21,7 @@ import msgspec
 
 from bloompy.base.human_readable_text import counted, short_repr
 from bloompy.errors import WireError
-from bloompy.runtime.clients.session import QUIET_S
+from bloompy.runtime.clients.defaults import QUIET_S
 from bloompy.runtime.groups.addresses import members_of
 from bloompy.runtime.machine import machine_for, running_on
 from bloompy.runtime.transports.addresses import check_listen_type, join_address, own_address, split_address
@@ -36,7 +36,6 @@ from bloompy_mr.io.splits import PlacedSplit, Split
 from bloompy_mr.jobs import jobfile, sidefiles, user_values
 from bloompy_mr.jobs.job import Job, job_of
 from bloompy_mr.jobs.listing_orders import LateInput
-from bloompy_mr.jobs.rpc_client import AsyncJobTrackerRpc, JobTrackerRpc
 from bloompy_mr.jobs.status import OVER, JobStatus, ListedAttempt, ListedJob, ListedTracker, TaskLog
 from bloompy_mr.jobs.work_interface import RenamedSideFile, Work
 from bloompy_mr.tracker.tasklogs import LEFT_OUT_BYTES
@@ -46,6 +45,7 @@ if TYPE_CHECKING:
 
     from bloompy.runtime.transports.credentials import GivenTLS, Secret
     from bloompy_mr.executor.call_dispatcher import CallDispatcher
+    from bloompy_mr.jobs.rpc_client import JobTrackerRpc
     from bloompy_mr.online.early import EarlyOutput, EarlyOutputWatcher
 
 
@@ -146,6 +146,8 @@ class Client:
     @property
     def _rpc(self) -> JobTrackerRpc:
         if self._connection is None:
+            from bloompy_mr.jobs.rpc_client import AsyncJobTrackerRpc, JobTrackerRpc  # A small local job needs no transports.
+
             with running_on(self._machine):
                 async_rpc = AsyncJobTrackerRpc(self.jobtracker, self.secret, self._reply_port, self.timeout_s, self.quiet_s)
             with _CONNECTING:
@@ -222,9 +224,9 @@ class Client:
         """Return the splits of a job, and further settings for `submit_work`. If running jobs write some input, it is listed later."""
         slots = sum(tracker.map_slots for tracker in self.trackers())
         # Ask before listing. Otherwise a job could end between the two, and a glob would miss its output.
-        pending = self._ask("ask_pending_outputs").outputs if self._rpc.takes_late_inputs() else ()
+        pending = self._ask("ask_pending_outputs").outputs if self._takes_late_inputs() else ()
         writer_of = {output: jobid for jobid, output in pending}
-        if not self._rpc.takes_late_inputs():
+        if not self._takes_late_inputs():
             self._refuse_unfinished_inputs(job_input)
         with running_on(self._machine):
             for pattern, output in job_input.outputs_at_other_addresses(list(writer_of), self.fs_secret):
@@ -240,6 +242,9 @@ class Client:
         late_input = LateInput(tuple(sorted(writers)), msgspec.to_builtins(job_input.absolute()))
         # Without any map task, a JobTracker that has lost its class would let the job succeed with empty output. This one fails there.
         return [PlacedSplit(Split("", 0, 0))], {"late_input": late_input}
+
+    def _takes_late_inputs(self) -> bool:
+        return self._rpc.takes_late_inputs()
 
     def _refuse_unfinished_inputs(self, job_input: JobInput) -> None:
         """Raise JobError if a job of this client is still writing an input. A plain JobTracker doesn't tell the outputs of other jobs."""
@@ -661,7 +666,7 @@ class Client:
                         _log.warning("cannot get logs from the TaskTracker at %s, whose data port must be reachable: %s", address, cause)
                         unreachable_addresses.add(address)
                         continue
-                    text, offsets[taskid, n] = _log_text_after(offsets.get((taskid, n), 0), log_reply)
+                    text, offsets[taskid, n] = log_text_after(offsets.get((taskid, n), 0), log_reply)
                     if text:
                         yield TaskLog(taskid, n, kind, tracker, text)
                     if state != "RUNNING":
@@ -678,7 +683,7 @@ class Client:
         return [ListedTracker(*row) for row in self._ask("ask_trackers").trackers]
 
 
-def _log_text_after(offset: int, log_reply: bytes) -> tuple[str, int]:
+def log_text_after(offset: int, log_reply: bytes) -> tuple[str, int]:
     """Return the text of an attempt's log after its first `offset` bytes, and the offset for the next call.
 
     A TaskTracker keeps only the end of a long log. So its `log_reply` begins with the number of bytes that it has dropped, followed by

@@ -290,6 +290,7 @@ class LocalCluster(InProcessCluster, RestartableCluster):
         self.limits = Limits(memory_mb << 20, task_timeout_s, self.map_slots + self.reduce_slots)
         self.launched = list[ForkServerProcess]()
         self.tasktrackers: dict[str, Server] = RunningServers()
+        self._create_tasktracker: Callable[..., TaskTracker] = TaskTracker
         self._latest: dict[str, TaskTracker] = {}  # the items of `trackers`, by name
         self._addresses: dict[str, str] = {}  # where each TaskTracker listened last, by name
 
@@ -300,13 +301,16 @@ class LocalCluster(InProcessCluster, RestartableCluster):
         if self._simulated is not None:
             self._start_in_simulation()
             return
-        self.launched += start_fork_servers(self.count - len(self.launched))
+        self._start_fork_servers()
         # Each TaskTracker takes its fork server out of the list. If the start fails, this callback stops the remaining fork servers.
         self._stack.callback(lambda: [fork_server.end() for fork_server in self.launched])
         self._start_jobtracker(_ANY_PORT)
         self._start_tasktrackers()
         self._start_client()
         self._await_trackers()
+
+    def _start_fork_servers(self) -> None:
+        self.launched += start_fork_servers(self.count - len(self.launched))
 
     def _start_in_simulation(self) -> None:
         """Start a cluster whose JobTracker can crash. So it gets a store, and the client is an ordinary one, which waits for a restart."""
@@ -391,7 +395,7 @@ class LocalCluster(InProcessCluster, RestartableCluster):
         self._take_server(self.tasktrackers, name).kill()
 
     def _new_tasktracker(self, name: str, **place: Any) -> TaskTracker:
-        self._latest[name] = TaskTracker(
+        self._latest[name] = self._create_tasktracker(
             self.address,
             secret=self.secret,
             map_slots=self.map_slots,

@@ -71,8 +71,6 @@ def flow(
     NAME is a data set, an output or a param of the class. Outputs without a path are printed. Without --jobtracker, everything runs on this
     machine.
     """
-    from bloompy_mr.client import Client
-    from bloompy_mr.cluster import LocalCluster
     from bloompy_mr.flows.command_helpers import concise_user_errors, flow_of, is_in_file_system, rows_as_dicts, shown, summary
 
     with progress_display(quiet) as bar, ExitStack() as stack:
@@ -80,8 +78,12 @@ def flow(
             program, outputs = flow_of(target, given, encoding)
         client = None
         if jobtracker:
+            from bloompy_mr.client import Client
+
             client = stack.enter_context(Client(jobtracker, secret=require_secret(secret), timeout_s=timeout_s, user=user, values=values))
         elif secret and is_in_file_system(program, given):
+            from bloompy_mr.cluster import LocalCluster
+
             # Some files are in the distributed file system. Start the local cluster here, so that it gets the secret that it needs to
             # access them.
             client = stack.enter_context(LocalCluster(1, map_slots=workers, reduce_slots=workers, fs_secret=secret)).client

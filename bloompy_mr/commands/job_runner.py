@@ -20,7 +20,7 @@ if TYPE_CHECKING:  # Importing these at run time would slow down --help.
     from bloompy_mr.client import Client
     from bloompy_mr.jobs.status import JobStatus
     from bloompy_mr.tracker.fork_server_launcher import ForkServerProcess
-    from bloompy_mr.tracker.tasktracker import TaskTracker
+    from bloompy_mr.tracker.worker_pool import WorkerPool
 
 LINES_SHOWN = 100
 """After a local job, the command shows at most this many lines of the tasks' logs."""
@@ -47,8 +47,8 @@ class JobRunner:
 
     It connects to the address `jobtracker`, or starts a temporary local cluster if that is None.
 
-    The public attributes hold the command's options of the same names. `_trackers` holds the TaskTrackers of the local cluster.
-    Call `show_logs` inside the `connected` block.
+    The public attributes hold the command's options of the same names. `_local_pools` returns the worker pools on this machine.
+    Call `show_logs` while the client is connected.
     """
 
     jobtracker: str | None
@@ -59,7 +59,7 @@ class JobRunner:
     memory_mb: int
     task_timeout_s: float
     values: dict[str, str] = field(factory=dict)
-    _trackers: Sequence[TaskTracker] = field(default=(), init=False)
+    _local_pools: Callable[[], Sequence[WorkerPool]] = field(default=tuple, init=False)
 
     @property
     def fs_secret(self) -> ClusterSecret:
@@ -67,11 +67,8 @@ class JobRunner:
         return self.secret or b""
 
     @contextmanager
-    def connected(self, begun: list[ForkServerProcess] | None = None) -> Iterator[Client]:
-        """Yield a client of the cluster. Without a JobTracker address, run a local cluster until the block ends.
-
-        `begun` holds fork servers that the caller has already started for the local cluster.
-        """
+    def connected(self) -> Iterator[Client]:
+        """Yield a client of the cluster. Without a JobTracker address, run a local cluster until the block ends."""
         from bloompy_mr.client import Client
 
         if self.jobtracker:
@@ -82,23 +79,36 @@ class JobRunner:
         from bloompy_mr.tracker.fork_server_launcher import start_fork_servers
 
         # Start the fork server first, so that it imports its modules while this process imports `LocalCluster`.
-        begun = begun or start_fork_servers(1)
+        begun = start_fork_servers(1)
         from bloompy_mr.cluster import LocalCluster
 
         slots: dict[str, Any] = {"map_slots": self.workers, "reduce_slots": self.workers}
         cluster = LocalCluster(1, **slots, fs_secret=self.secret, memory_mb=self.memory_mb, task_timeout_s=self.task_timeout_s)
         cluster.launched = begun
         with cluster:
-            self._trackers = cluster.trackers
+            self._local_pools = lambda: [tracker.pool for tracker in cluster.trackers]
             cluster.client.user = self.user
             yield cluster.client
+
+    @contextmanager
+    def connected_for_one_job(self, fork_servers: list[ForkServerProcess]) -> Iterator[Client]:
+        """Like `connected`, but for a single `client.run`, which starts no cluster for a small job. It takes over the `fork_servers`."""
+        if self.jobtracker:
+            with self.connected() as client:
+                yield client
+            return
+        from bloompy_mr.local_runs.client import LocalRunClient
+
+        with LocalRunClient(fork_servers, self.workers, self.memory_mb, self.task_timeout_s, self.secret, self.user) as local_client:
+            self._local_pools = lambda: local_client.pools
+            yield local_client
 
     def show_logs(self, client: Client, jobid: int) -> None:
         """Show what the tasks of a local cluster printed.
 
         This is the last chance, because their logs are deleted when the command ends. For a remote cluster, do nothing.
         """
-        if any(tracker.pool.logs.printed(jobid) for tracker in self._trackers):
+        if any(pool.logs.printed(jobid) for pool in self._local_pools()):
             show_logs(first_lines(client.logs(jobid), LINES_SHOWN), err=True)
 
 

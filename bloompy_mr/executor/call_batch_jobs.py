@@ -11,7 +11,7 @@ from collections import Counter
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from bloompy.runtime.clients.session import QUIET_S
+from bloompy.runtime.clients.defaults import QUIET_S
 from bloompy_mr.errors import UnknownJob
 from bloompy_mr.executor.call_state import CallState
 from bloompy_mr.executor.call_task import ExecutorWork

@@ -10,11 +10,13 @@ On macOS, the server starts a new interpreter for each worker, because some libr
 from __future__ import annotations
 
 import gc
+import io
 import os
 import select
 import signal
 import socket
 import sys
+import traceback
 from contextlib import suppress
 from importlib import import_module
 
@@ -67,6 +69,54 @@ def main() -> None:
                 for end in (pool, wakeup_reader, wakeup_writer):
                     end.close()
                 worker.main()
+
+
+class ServerCopy:
+    """A fork server that is itself a fork of this process. It has the methods of `subprocess.Popen` that its owner needs.
+
+    Args:
+        requests, output: the descriptors of its socket, and of the file for its output.
+        environment: its environment variables.
+    """
+
+    def __init__(self, requests: int, output: int, environment: dict[str, str]) -> None:
+        import_module("bloompy_mr.worker.__main__")  # The caller needs most of these modules, too.
+        self._pid = os.fork()
+        if self._pid == 0:
+            try:
+                _become_like_a_new_process(requests, output, environment)
+                main()
+            except BaseException:
+                traceback.print_exc()
+            finally:
+                os._exit(0)  # The copy must never return into the caller's code.
+
+    def kill(self) -> None:
+        """Kill the server. Its pid stays valid until `wait`."""
+        with suppress(ProcessLookupError):  # If SIGCHLD is ignored, the system has reaped it.
+            os.kill(self._pid, signal.SIGKILL)
+
+    def wait(self) -> None:
+        """Wait until the server has ended."""
+        with suppress(ChildProcessError):
+            os.waitpid(self._pid, 0)
+
+
+def _become_like_a_new_process(requests: int, output: int, environment: dict[str, str]) -> None:
+    """Give a fork the session, descriptors, streams and search path that `python -P -u` would have."""
+    os.setsid()
+    for number, descriptor in enumerate((requests, output, output)):
+        os.dup2(descriptor, number)
+    os.closerange(3, os.sysconf("SC_OPEN_MAX"))
+    os.environ.update(environment)
+    for name, number in {"stdout": 1, "stderr": 2}.items():
+        buffered = getattr(sys, name)
+        stream = io.TextIOWrapper(io.FileIO(number, "w", closefd=False), buffered.encoding, buffered.errors, write_through=True)
+        setattr(sys, name, stream)
+        setattr(sys, f"__{name}__", stream)
+    if not sys.flags.safe_path:
+        del sys.path[0]
+    sys.path.insert(0, environment["PYTHONPATH"].split(os.pathsep)[0])
 
 
 def _preload(modules: tuple[str, ...]) -> None:

@@ -138,7 +138,6 @@ def test_the_last_collections_are_skipped_only_if_nobody_can_tell(tmp_path, left
         assert (tmp_path / "out").read_text() == "kept"
 
 
-@pytest.mark.slow
 def test_the_open_files_of_a_crashed_server_need_no_collection(tmp_path):
     (tmp_path / "test_crash.py").write_text(
         "from bloompy_fs import LocalCluster\n"

@@ -93,7 +93,7 @@ def test_mistakes_are_told_without_a_traceback(arguments: tuple[str, ...], messa
 
 def test_a_wrong_job_leaves_no_fork_server_running(monkeypatch: pytest.MonkeyPatch) -> None:
     fork_server = Mock()
-    monkeypatch.setattr("bloompy_mr.tracker.fork_server_launcher.start_fork_servers", lambda count: [fork_server])
+    monkeypatch.setattr("bloompy_mr.tracker.fork_server_launcher.start_fork_servers", lambda count, may_be_copies: [fork_server])
     invoke("run", "wordcont", *RUN, status=1)
     fork_server.end.assert_called_once()
 
