@@ -383,8 +383,8 @@ class Client:
             with client.executor() as executor:
                 squares = list(executor.map(lambda x: x * x, range(100)))
 
-        Each call is a map task, and calls that are submitted together share a job. A call runs again only after a failure, such as the
-        death of its worker. Workers fetch calls from this process, so they need no shared directory.
+        Calls that are submitted together share a job, and short ones share a map task. A call runs again only after a failure, such as
+        the death of its worker. Workers fetch calls from this process, so they need no shared directory.
 
         A worker process serves all jobs of one executor, so it imports a library only once. It ends after 10 idle seconds. Both sides
         unpickle data only from a peer that has the secret or a certificate, either of which also encrypts the connection.

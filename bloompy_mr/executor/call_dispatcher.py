@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 _log = traceback_logger("bloompy.client")
 
 WATCH_S = 0.25
-"""How often the executor polls its jobs for failures. This is also the longest time that a call waits to be put into a job."""
+"""How often the executor polls its jobs for failures. It then also puts the waiting calls into a job."""
 MOST_CALLS = 10_000
 """The maximum number of calls in one job."""
 
@@ -143,12 +143,13 @@ class CallDispatcher:
 
     # -- called by the server's threads, and by callers that cancel a future
 
-    def _on_asked(self, number: int) -> CallState | None:
-        """Note that a worker has asked for a call. Return the call, or None if its future is done."""
+    def _on_asked(self, request: int) -> CallState | None:
+        """Return the call that a worker asks for, or None if there is none."""
         with self._condition:
-            self._queued.discard(number)
+            if call := self._batches.call_for(request):
+                self._queued.discard(call.number)
             self._wake()
-            return self._open.get(number)
+            return call
 
     def _on_done(self, number: int) -> None:
         """Forget a call. The call's future calls this when it is done, and also when it is cancelled."""
@@ -169,6 +170,8 @@ class CallDispatcher:
         If n calls are still queued in the cluster, the next job waits for n new calls, or until the next poll.
         A busy cluster thus gets fewer, larger jobs.
         """
+        if self._batches.latest.has_spare_calls:
+            return self._batches.latest.needs_another_job or self._has_ended()
         batch_size = min(max(len(self._queued), 1), MOST_CALLS)
         return len(self._unsent) >= batch_size or self._has_ended()
 
@@ -186,15 +189,16 @@ class CallDispatcher:
         try:
             # A failure to kill the remaining jobs is harmless: their tasks fail anyway once the port is closed.
             with suppress(BloomError):
-                self._batches.tidy()
+                self._batches.tidy(is_final=True)
         finally:
             self._server.close()
 
     def _serve_calls(self) -> None:
         watch_at = time.monotonic() + WATCH_S
-        while (calls := self._next_batch(watch_at)) is not None:
+        while self._wait_for_work(watch_at):
+            calls, calls_per_task = self._next_batch()
             if calls:
-                self._submit(calls)
+                self._submit(calls, calls_per_task)
             if time.monotonic() >= watch_at:
                 self._watch()
                 watch_at = time.monotonic() + WATCH_S
@@ -207,22 +211,29 @@ class CallDispatcher:
         for call in self._shut_down():
             call.fail(self._broken_error(failure))
 
-    def _next_batch(self, until: float) -> list[CallState] | None:
-        """Wait for work until the time `until`.
-
-        Return the calls for the next job; the list may be empty. Return None if the executor has ended.
-        """
+    def _wait_for_work(self, until: float) -> bool:
+        """Wait for work until the time `until`. Return False if the executor has ended."""
         with self._condition:
             self._condition.wait_for(self._has_work, until - time.monotonic())
+            return not self._has_ended()
+
+    def _next_batch(self) -> tuple[list[CallState], float | None]:
+        """Return the calls for the next job, which may be none, and how many of them a task will probably run, if that is known."""
+        with self._condition:
+            latest = self._batches.latest
+            if latest.has_spare_calls and not latest.needs_another_job:  # They may yet move, and later calls must not overtake them.
+                return [], None
+            released, calls_per_task = self._batches.release_calls()
+            self._requeue(released)
             calls = [call for call in self._unsent[:MOST_CALLS] if not call.over]
             del self._unsent[:MOST_CALLS]
             self._queued.update(call.number for call in calls)
-            return None if self._has_ended() else calls
+            return calls, calls_per_task
 
-    def _submit(self, calls: list[CallState]) -> None:
+    def _submit(self, calls: list[CallState], calls_per_task: float | None) -> None:
         try:
             with self._client.patiently():
-                self._batches.submit(calls)
+                self._batches.submit(calls, calls_per_task)
         except Exception as error:
             for call in calls:
                 call.fail(error)
@@ -240,6 +251,9 @@ class CallDispatcher:
             for call in list(self._open.values()):
                 call.fail(error)
             return
+        self._requeue(retries)
+
+    def _requeue(self, calls: list[CallState]) -> None:
         with self._condition:
-            self._unsent[:0] = retries
-            self._queued.difference_update(call.number for call in retries)
+            self._unsent[:0] = calls
+            self._queued.difference_update(call.number for call in calls)

@@ -17,7 +17,6 @@ class CallState:
     Attributes:
         number: identifies the call within its executor.
         future: the future that `submit` has returned.
-        asked: whether a worker has asked for the call.
         over: whether the call was cancelled, or its outcome is decided.
         answered: whether a worker has sent an outcome.
         connections: how many connections are waiting for an outcome.
@@ -26,7 +25,6 @@ class CallState:
     def __init__(self, number: int, packed: PickledCall, future: Future[Any]) -> None:
         self.number = number
         self.future = future
-        self.asked = False
         self.over = False
         self.answered = False
         self.connections = 0
@@ -40,7 +38,6 @@ class CallState:
         Once this method has run, the future can no longer be cancelled.
         """
         with self._lock:
-            self.asked = True
             return self._packed.data if self._needs_outcome() else b""
 
     @contextmanager

@@ -1,9 +1,10 @@
-"""The task that runs a call in a worker process. It fetches the call from the executor, runs it, and sends the outcome back."""
+"""The task that runs calls in a worker process. It fetches each call from the executor, runs it, and sends the outcome back."""
 
 from __future__ import annotations
 
 import os
 import socket
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache
@@ -15,18 +16,23 @@ from attrs import frozen
 from bloompy.errors import BloomError
 from bloompy_mr.credentials import ClusterSecret
 from bloompy_mr.errors import ClusterError
-from bloompy_mr.executor.executor_link import ExecutorLink
+from bloompy_mr.executor.executor_link import ExecutorLink, request_for
 from bloompy_mr.executor.serialization import outcome_of
 from bloompy_mr.io.splits import Split
+from bloompy_mr.jobs import task_context
+from bloompy_mr.jobs.random_streams import reseed_global_generators
 from bloompy_mr.jobs.work_interface import TaskContext, Work
 
 if TYPE_CHECKING:
     from bloompy_mr.jobs.fetched_runs import FetchedRuns
 
+SHARING_S = 0.25
+"""A task takes a further call only until it is this old, so that other jobs get their turn at its slot."""
+
 
 @frozen
 class ExecutorWork(Work):
-    """Describes what the tasks of an executor's jobs do. Each task runs one call, whose number is the `start` of the task's split.
+    """Describes what the tasks of an executor's jobs do. The `start` of a task's split is the number by which the executor knows it.
 
     Attributes:
         host, port: the address at which the executor listens.
@@ -40,20 +46,26 @@ class ExecutorWork(Work):
     owner: str = ""
 
     def write(self, split: Split, out: BinaryIO, task: TaskContext) -> None:
-        """Run a call, unless it was cancelled or another attempt has finished it."""
+        """Run the calls that the executor hands out, one after another."""
+        _, _, attempt_number = task.attempt
+        turn = 1 if attempt_number == 0 else 0
         with self._explaining_connection_errors():
             link = _link_to(self, task.cluster_secret)
-            call = link.fetch(split.start)
-        if not call:
-            return
-        task.progress.set(0.0, "MAP")
-        process = os.getpid()
-        outcome = outcome_of(call, task.directory)
-        if os.getpid() != process:
-            # The call has forked, and this is the child. Only the parent may use the connection.
-            os._exit(1)
-        with self._explaining_connection_errors():
-            link.deliver(split.start, outcome)
+            call = link.fetch(request_for(split.start, turn))
+            if turn and not call:  # The pool may have restarted this attempt after a crash, or the executor knows no turns.
+                turn = 0
+                call = link.fetch(request_for(split.start, turn))
+        sharing_ends = time.monotonic() + SHARING_S
+        while call:
+            outcome = _run(call, task)
+            # Counters count only if the attempt succeeds, so a later call must not be able to lose them.
+            goes_on = turn > 0 and time.monotonic() < sharing_ends and not task_context.counted()
+            following = request_for(split.start, turn + 1) if goes_on else None
+            with self._explaining_connection_errors():
+                call = link.deliver(request_for(split.start, turn), outcome, following)
+            if call:
+                turn += 1
+                reseed_global_generators()
 
     def map(self, split: Split, path: Path, task: TaskContext) -> None:
         """Fail. This method is never called, because these jobs have no reduce tasks."""
@@ -72,6 +84,18 @@ class ExecutorWork(Work):
             hint = "all TaskTrackers must be able to connect to the program that submits calls: choose its address with executor(listen=…)"
             message = f"a worker on {socket.gethostname()} cannot reach the executor at {self.host}:{self.port}: {error}"
             raise ClusterError(message, hint=hint) from None
+
+
+def _run(call: bytes, task: TaskContext) -> bytes:
+    """Run a pickled call, and return its outcome."""
+    task.progress.set(0.0, "MAP")
+    task_context.alive()  # Each call has the whole task timeout.
+    process = os.getpid()
+    outcome = outcome_of(call, task.directory)
+    if os.getpid() != process:
+        # The call has forked, and this is the child. Only the parent may use the connection.
+        os._exit(1)
+    return outcome
 
 
 @cache

@@ -93,9 +93,7 @@ class LocalRunClient(Client):
         # Other commands use the same `jobtracker`, so its mark would let them remove this job's workplace.
         return f"{process_mark()}-local"
 
-    def submit_file(
-        self, name: str, file: JobFile, hosts: tuple[tuple[str, ...], ...], reduces: int, priority: int, user: str = ""
-    ) -> int:
+    def submit_file(self, name: str, file: JobFile, hosts: tuple[tuple[str, ...], ...], reduces: int, priority: int, user: str = "") -> int:
         """Start the job, and return its number."""
         self._name = name
         self._submission = (name, file, hosts, reduces, priority, user)

@@ -68,6 +68,7 @@ def main(jobtracker: str) -> None:
         assert output_of("counted") == ["a\t2", "b\t1"]
         with client.executor() as executor:
             assert executor.submit(lambda: 6 * 7).result() == 42
+            assert list(executor.map(abs, range(30))) == list(range(30))
         run_flows(client)
         Path("records.jsonl").write_text('{"city": "Bonn", "price": 2}\n' * 2)
         run_flow_of_records(client, "records.jsonl")

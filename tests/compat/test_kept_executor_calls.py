@@ -11,6 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from bloompy_mr.executor.executor_link import request_for, task_and_turn
 from bloompy_mr.executor.serialization import outcome_of, unpacked
 from bloompy_mr.jobs import machine_needs
 
@@ -19,6 +20,13 @@ CALLS = Path(__file__).with_name("calls")
 
 def test_a_kept_outcome_gives_its_result() -> None:
     assert unpacked((CALLS / "outcome-0.4.0.bin").read_bytes(), ()) == (8, None)
+
+
+@pytest.mark.parametrize(("sent", "task", "turn"), [(b"5", 5, 0), (b"281474976710661", 5, 1), (b"844424930131968", 0, 3)])
+def test_a_kept_request_of_a_worker_means_the_same(sent: bytes, task: int, turn: int) -> None:
+    """Workers of 0.8.0 send only the first kind, and those of 0.9.0 send all."""
+    assert task_and_turn(int(sent)) == (task, turn)
+    assert request_for(task, turn) == int(sent)
 
 
 def test_a_kept_call_runs_once_its_needs_are_met(monkeypatch: pytest.MonkeyPatch) -> None:

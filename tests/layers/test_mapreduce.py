@@ -11,7 +11,7 @@ import pytest
 import bloompy_mr
 
 HERE = Path(bloompy_mr.__file__).parent
-FLOORS = ["errors", "credentials", "text", "data", "io", "flows.formats", "flows.columns", "jobs", "rules", "supervision", "online.early online.partial_result_writer worker", "tracker executor", "jobtracker boom boom_options extending policies node", "examples ready ui simulation client", "cluster", "hosted flows", "streaming online early", "commands", "mrjob"]
+FLOORS = ["errors", "credentials", "text", "data", "io", "flows.formats", "flows.columns", "jobs", "rules", "supervision", "online.early online.partial_result_writer worker", "tracker executor", "jobtracker boom boom_options extending policies node", "examples ready ui simulation client", "cluster", "hosted flows local_runs", "streaming online early", "commands", "mrjob"]
 """The lowest first. What a function imports when it is called does not count, nor what only types name."""
 READ_BY_RULES = {"jobs.boom_limits", "jobs.cleanup_orders", "jobs.listing_orders", "jobs.client_protocol", "jobs.job_signing", "jobs.authorization", "jobs.user_values"}
 
