@@ -29,6 +29,7 @@ GUARDS = [
     "instructions",
     "guarded_writes",
     "service_calls",
+    "write_cost",
     "subclassed_store",
     "subclassed_namenode",
     "large_cluster",

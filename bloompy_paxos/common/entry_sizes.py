@@ -8,6 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
+TEXTS = frozenset({str, bytes})
+"""The types whose size is their length."""
+
 
 def request_fault(command: Any, most_bytes: int) -> str:
     """Return an error code if the log must reject the command, or "" if the command is acceptable.
@@ -28,6 +31,8 @@ def weight_of(values: tuple[Any, ...] | frozenset[Any]) -> float:
     Replicas use this number to reject commands, so all versions of bloompy must compute the same number.
     Unlike `size_of`, this function counts one byte for each nested tuple or set.
     """
+    if len(values) > 8 and TEXTS.issuperset(map(type, values)):
+        return float(sum(map(len, values)))  # the same number, without a loop in Python
     total = 0.0
     for value in values:
         kind = type(value)

@@ -24,7 +24,7 @@ EXPENSIVE = [
     "policies", "groups", "data_path", "file_reads", "instructions", "replicated_namenode", "local_jobs", "simulated_stack",
     "whole_processes", "flows", "subclassed_store", "subclassed_namenode", "small_files", "small_stack",
     "large_cluster", "restart", "longest_tick", "many_datanodes", "many_trackers", "boom_experiment", "snapshots", "overload",
-    "overloaded_services", "overloaded_memory", "service_calls",
+    "overloaded_services", "overloaded_memory", "service_calls", "write_cost",
 ]  # fmt: skip
 """Even on small inputs, these benchmarks start many processes or simulate for long."""
 

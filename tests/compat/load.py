@@ -1,11 +1,12 @@
 """A client that writes and reads until its input ends. The previous release runs it, too.
 
-    python load.py keys|files|log|hdfs NAME ADDRESSES
+    python load.py keys|writers|files|log|hdfs NAME ADDRESSES
 
 It prints "ready" after its first write. At the end it reads everything again that was acknowledged, and prints its figures as JSON.
 After the line "pause" in its input, it waits for the line "resume".
 """
 
+import asyncio
 import json
 import sys
 import threading
@@ -31,6 +32,40 @@ class Keys:
 
     def read(self, number):
         return self.store.get((self.name, number))
+
+
+class Writers:
+    """128 tasks that share a client. Each also overwrites one key, in which a put that took effect twice would leave an old number."""
+
+    def __init__(self, name, addresses):
+        from bloompy_paxos import AsyncClient
+
+        self.name, self.store, self.latest = name, AsyncClient(addresses.split(","), SECRET, timeout_s=120), None
+        self.loop = asyncio.new_event_loop()
+        self.loop.run_until_complete(self.store.__aenter__())
+
+    def values_of(self, part):
+        async def listed():
+            return [value async for _, value in self.store.items((self.name, part))]
+
+        return self.loop.run_until_complete(listed())
+
+    def write(self, number):
+        async def one(writer):
+            await self.store.put((self.name, "latest", writer), number)
+            await self.store.put((self.name, number, writer), writer)
+
+        async def together():
+            await asyncio.gather(*map(one, range(128)))
+
+        time.sleep(0.2)  # These writes would crowd out the other clients.
+        assert number == 0 or self.values_of("latest") == [number - 1] * 128
+        self.loop.run_until_complete(together())
+        self.latest = number
+
+    def read(self, number):
+        is_current = number < self.latest or self.values_of("latest") == [number] * 128
+        return content(self.name, number) if is_current and self.values_of(number) == [*range(128)] else None
 
 
 class Files:
@@ -110,7 +145,7 @@ def follow_input(may_write, has_ended):
 
 
 def main(kind, name, addresses, *more):
-    client = {"keys": Keys, "files": Files, "log": Log, "hdfs": Hdfs}[kind](name, addresses)
+    client = {"keys": Keys, "writers": Writers, "files": Files, "log": Log, "hdfs": Hdfs}[kind](name, addresses)
     if more:
         client.reader = Files(name, *more)
     has_ended = threading.Event()
@@ -130,6 +165,8 @@ def main(kind, name, addresses, *more):
     if isinstance(client, Log):
         client.log.close()
     wrong += [number for number in range(written) if client.read(number) != content(name, number)]
+    if isinstance(client, Writers):
+        client.loop.run_until_complete(client.store.__aexit__(None, None, None))
     print(json.dumps({"written": written, "wrong": wrong, "longest_pause_s": round(longest_pause_s, 2)}), flush=True)
 
 

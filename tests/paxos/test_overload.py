@@ -91,7 +91,7 @@ def test_a_client_resends_what_a_full_queue_has_dropped(monkeypatch):
         before = server.log.applied.index
         await asyncio.gather(*(store.put(number, 1) for number in range(600)))
         assert server.driver.counters.refused["busy"]
-        assert server.log.applied.index == before + 600
+        assert server.log.applied.index == before + 600 + len(server.adoption.adopted)  # It may have adopted bundles.
 
     run_with_client(work)
 
