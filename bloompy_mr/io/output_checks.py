@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from zlib import crc32
 
+from bloompy.base.file_errors import is_directory
 from bloompy.base.os_compat.paths import real_path, with_slashes
 from bloompy.base.os_compat.processes import is_running
 from bloompy.errors import BloomError
@@ -133,7 +134,7 @@ def _check_writable(output: Path) -> None:
     Without this check, a job could fail after hours of work.
     """
     nearest_existing = next(path for path in (output, *output.parents) if path.exists())
-    if not nearest_existing.is_dir():
+    if not is_directory(nearest_existing):
         raise JobError(f"{output} cannot be a directory: {nearest_existing} is a file", hint="choose another directory")
     if not os.access(nearest_existing, os.W_OK | os.X_OK):
         hint = "choose another directory, or change its permissions"
