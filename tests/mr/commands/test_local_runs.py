@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import subprocess
 import sys
 from pathlib import Path
 
+import psutil
 import pytest
 
-from tests.mr.common import lines_of
+from tests.mr.common import lines_of, until
 
 pytestmark = pytest.mark.slow
 
@@ -75,6 +77,19 @@ class Meeting(Healthy):
             time.sleep(0.01)
 """
 
+FLOW = """
+from bloompy import interface, rule
+from bloompy_mr import Flow, files
+
+class Copy(Flow, records=True):
+    words = files("in.csv", "word: str")
+    copied = interface.output("word")
+
+    @rule
+    def copying(self):
+        self.copied <= (w.word for w in self.words)
+"""
+
 MAIN = """
 import atexit, sys
 from bloompy.commands.commands import main
@@ -126,6 +141,28 @@ def test_a_small_job_retries_a_task_that_times_out(tmp_path: Path) -> None:
     seen, _ = run(tmp_path, "Hanging", "small", "--task-timeout-s", "1")
     assert seen["output"] == ["a\t1", "b\t1", "c\t1"]
     assert seen["runs"].count("map-b") >= 2
+
+
+def test_a_terminated_small_job_leaves_nothing(tmp_path: Path) -> None:
+    (tmp_path / "jobs.py").write_text(JOBS)
+    (tmp_path / "in").write_text("b\n")
+    (tmp_path / "temp").mkdir()
+    command = [sys.executable, "-m", "bloompy", "mr", "run", "jobs.py:Hanging", "--input", "in", "--output", "temp/out"]
+    with subprocess.Popen(command, cwd=tmp_path, env=os.environ | {"TMPDIR": str(tmp_path / "temp")}) as process:
+        until((tmp_path / "runs").exists)
+        children = psutil.Process(process.pid).children(recursive=True)
+        process.terminate()
+    assert (process.returncode, len(children)) == (143, 2)
+    assert not any(child.is_running() for child in children)
+    assert not list((tmp_path / "temp").iterdir())
+
+
+def test_a_small_flow_imports_no_cluster(tmp_path: Path) -> None:
+    (tmp_path / "flow.py").write_text(FLOW)
+    (tmp_path / "in.csv").write_text("word\nrose\n")
+    command = [sys.executable, "-c", MAIN, "small", "mr", "flow", "flow.py:Copy", "--quiet"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert (done.stderr, "rose" in done.stdout) == ("cluster: False\n", True)
 
 
 def test_the_tasks_of_a_small_job_run_at_once(tmp_path: Path) -> None:
