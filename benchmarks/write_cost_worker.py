@@ -34,7 +34,7 @@ async def _store(stack: AsyncExitStack, directory: str, clients: int, writers: i
     cluster = stack.enter_context(LocalCluster(3, directory, processes=True, pulse_s=0.25, election_s=2.0))
     cluster.leader()
     connected = [await stack.enter_async_context(AsyncClient(cluster.addresses, cluster.secret)) for _ in range(clients)]
-    for _ in range(5):  # A client that has had concurrent puts sends even a lone one as a bundle.
+    for _ in range(5):  # The group adopts bundles, so that even a lone writer meets a group that has them.
         await asyncio.gather(connected[0].put("a", "1"), connected[0].put("b", "2"))
         await asyncio.sleep(0.02)
     return cluster.servers, [connected[number % clients].put for number in range(writers)]

@@ -21,6 +21,8 @@ _FULL_BYTES = BUNDLE_BYTES - 2 * _PUT_BYTES
 """A bundle of this size takes no further put. Its last put and its header then still fit into `BUNDLE_BYTES`."""
 _DEPTH = 8
 """A put with deeper tuples travels alone. The codec limits the depth, and a bundle adds a level."""
+_MOST_SOLITARY = 8
+"""After this many bundles in a row with only one put, the client stops bundling, because such a put is cheaper by itself."""
 _FIRST_PAUSE_S = 0.02
 LONGEST_PAUSE_S = 2.0
 """The pause between two questions whether the group takes bundles doubles up to this length."""
@@ -61,6 +63,7 @@ class PutBundles:
         self._session = session
         self._is_bundling = False
         self._open: _Bundle | None = None  # the bundle that the next put joins
+        self._solitary = 0  # how many of the latest bundles had only one put
         self._lone_puts = 0  # how many are in flight
         self._ask_at = 0.0  # when we may next ask whether the group takes bundles, by the clock of the event loop
         self._pause_s = _FIRST_PAUSE_S
@@ -130,6 +133,7 @@ class PutBundles:
             self._open = None
         if any(map(asyncio.Future.cancelled, bundle.outcomes)):
             bundle.drop_cancelled_puts()
+        self._note_size(len(bundle.keys))
         outcome: bool | Exception
         try:
             outcome = await self._session.ask("write", bundle.command) != DECLINED
@@ -147,10 +151,24 @@ class PutBundles:
 
     # -- whether the group takes bundles
 
+    def _note_size(self, puts: int) -> None:
+        if puts > 1:
+            self._solitary = 0
+            self._pause_s = _FIRST_PAUSE_S
+        else:
+            self._solitary += 1
+            if self._solitary >= _MOST_SOLITARY:
+                self._stop_bundling()
+
     def _stop_bundling(self) -> None:
         if self._is_bundling:
             self._is_bundling = False
-            self._ask_at = 0.0
+            self._solitary = 0
+            self._ask_after_pause()
+
+    def _ask_after_pause(self) -> None:
+        self._ask_at = asyncio.get_running_loop().time() + self._pause_s
+        self._pause_s = min(2 * self._pause_s, LONGEST_PAUSE_S)
 
     def _ask_if_due(self) -> None:
         """Ask in the background, so that no put waits for the answer. Other programs than the key-value store get no question."""
@@ -168,8 +186,7 @@ class PutBundles:
         if answer is True:
             self._is_bundling = True
         elif answer is False:
-            self._ask_at = asyncio.get_running_loop().time() + self._pause_s
-            self._pause_s = min(2 * self._pause_s, LONGEST_PAUSE_S)
+            self._ask_after_pause()
 
 
 def _size_of(key: Any, value: Any) -> float:

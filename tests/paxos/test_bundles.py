@@ -39,6 +39,17 @@ class Audited(ExtensibleStore, state=("audit",)):
         self.audit <+ ((c.request, c.command[2]) for c in self.command)
 
 
+class Guarded(ExtensibleStore):
+    @rule
+    def guarding(self):
+        self.rejected <= ("negative" for p in self.to_put if p.value < 0)
+
+
+class Picky(ReplicatedKeyValueStore):
+    def refusal(self, kind, command, session):
+        return "negative" if kind == "write" and command[2] < 0 else super().refusal(kind, command, session)
+
+
 @pytest.fixture
 def writes(monkeypatch):
     """The commands of all writes that clients have begun."""
@@ -129,6 +140,21 @@ def test_the_last_put_of_a_turn_wins_even_over_an_equal_value(writes):
     assert writes == [(PUTS, ("x", "y"), (False, 1))]
 
 
+def test_a_client_bundles_only_while_its_puts_come_together(writes):
+    async def work(client):
+        for number in range(10):
+            await client.put("x", number)
+        assert writes[-1] == ("put", "x", 9)
+        for number in range(3):
+            await asyncio.sleep(0.05)
+            await asyncio.gather(client.put("x", number), client.put("y", number))
+        assert writes[-1] == (PUTS, ("x", "y"), (2, 2))
+
+    sim = Simulation(trace=False)
+    with LocalCluster(1, sim=sim) as cluster:
+        run(cluster, sim, work)
+
+
 @pytest.mark.parametrize("options", [{"program": ExtensibleStore}, {"program": Audited}, {"command_bytes": 1_000}])
 def test_other_stores_get_single_puts(options, writes):
     sim = Simulation(trace=False)
@@ -165,6 +191,35 @@ def test_no_early_or_malformed_bundle_reaches_the_log(program):
         with pytest.raises(NoAnswer):
             store.command((PUTS, ("x",), (1,)))
         assert store.get("x") == 0
+
+
+@pytest.mark.parametrize("program", [Guarded, Picky])
+def test_a_subclass_judges_the_puts_of_a_client_that_was_bundling(program, writes):
+    sim = Simulation(trace=False)
+    has_subclass = asyncio.Event()
+
+    async def use():
+        async with AsyncClient(cluster.addresses, cluster.secret) as client:
+            while not has_subclass.is_set():
+                await asyncio.gather(client.put("a", 1), client.put("b", 2))
+                await asyncio.sleep(0.05)
+                if writes[-1][0] == PUTS:
+                    await has_subclass.wait()
+            writes.clear()
+            outcomes = await asyncio.gather(client.put("a", -1), client.put("b", 3), return_exceptions=True)
+            return [getattr(outcome, "reason", None) for outcome in outcomes], await client.get("a"), await client.get("b")
+
+    with LocalCluster(3, sim=sim) as cluster:
+        user = sim.spawn(use)
+        sim.run(for_s=1)
+        for address in cluster.addresses:
+            cluster.kill(address)
+            cluster.start(address, program)
+            sim.run(for_s=1)
+        has_subclass.set()
+        sim.run_until(user.done, limit_s=30)
+        assert user.result() == (["negative", None], 1, 3)
+    assert [command[0] for command in writes] == [PUTS, "put", "put"]
 
 
 def test_each_caller_of_a_bundle_has_its_own_end():
