@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import tempfile
 import time
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from functools import partial
 from pathlib import Path
 
@@ -104,22 +104,27 @@ async def etcd_failover(members: list[etcd.Member]) -> float:
 # --- bloompy ----------------------------------------------------------------------------------------------------
 
 
+async def put_rate(put: Callable[[str, str], Awaitable[object]], outstanding: int, seconds: float) -> float:
+    """Let so many writers make one put after the other. Return the commits a second."""
+    meter, running = Meter(seconds), True
+
+    async def work(number: int) -> None:
+        while running:
+            await put(KEYS[number % len(KEYS)], VALUE)
+            number += outstanding
+            meter.done()
+
+    tasks = [asyncio.create_task(work(number)) for number in range(outstanding)]
+    rate = await meter.run()
+    running = False
+    await asyncio.gather(*tasks)
+    return rate
+
+
 async def bloompy_load(cluster: LocalCluster, outstanding: int, seconds: float) -> float:
     """Puts by one client."""
-    meter, running = Meter(seconds), True
     async with AsyncClient(cluster.addresses, cluster.secret) as client:
-
-        async def work(number: int) -> None:
-            while running:
-                await client.put(KEYS[number % len(KEYS)], VALUE)
-                number += outstanding
-                meter.done()
-
-        tasks = [asyncio.create_task(work(number)) for number in range(outstanding)]
-        rate = await meter.run()
-        running = False
-        await asyncio.gather(*tasks)
-    return rate
+        return await put_rate(client.put, outstanding, seconds)
 
 
 async def bloompy_failover(cluster: LocalCluster, leader: str) -> float:

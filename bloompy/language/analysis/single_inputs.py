@@ -65,15 +65,17 @@ def unnoticed_channels(program: nodes.Program) -> frozenset[str]:
     The result consists of the tables, the messages and the rows of the outputs. If two rows conflict, the tick fails and the node splits
     it, so we need not foresee that.
     """
+    channels = [declared.name for declared in program.collections if declared.kind in ("channel", "loopback")]
+    active = active_rules(program, channels)
+    return frozenset(name for name, rules in active.items() if _handles_rows_separately(program, program.by_name[name], rules))
+
+
+def active_rules(program: nodes.Program, inputs: Iterable[str]) -> dict[str, list[nodes.Rule]]:
+    """Return the rules that can fire in a tick of each input. The result is empty if the program would notice having fewer ticks."""
     caused = [each for each in _causes_of_rules(program, {}) if each.rule.kind != "bootstrap"]
     if any(_depends_on_number_of_ticks(program, each) for each in caused):
-        return frozenset()
-    channels = [declared for declared in program.collections if declared.kind in ("channel", "loopback")]
-    return frozenset(
-        channel.name
-        for channel in channels
-        if _handles_rows_separately(program, channel, [rule for rule, causes, _ in caused if causes is None or channel.name in causes])
-    )
+        return {}
+    return {name: [rule for rule, causes, _ in caused if causes is None or name in causes] for name in inputs}
 
 
 def _depends_on_number_of_ticks(program: nodes.Program, caused: _Caused) -> bool:
@@ -81,7 +83,7 @@ def _depends_on_number_of_ticks(program: nodes.Program, caused: _Caused) -> bool
     rule = caused.rule
     if rule.operator == "<+" and program.by_name[rule.head].kind != "table":
         return True
-    return caused.causes is None and (rule.operator in ("<~", *_DEFERRED) or _reads_tick_number(rule))
+    return caused.causes is None and (rule.operator in ("<~", *_DEFERRED) or reads_tick_number(rule))
 
 
 def _handles_rows_separately(program: nodes.Program, channel: nodes.Collection, active: Sequence[nodes.Rule]) -> bool:
@@ -100,7 +102,7 @@ def _handles_rows_separately(program: nodes.Program, channel: nodes.Collection, 
         others = [(rule, read) for rule, read in others if not _reads_any(read, origins)]
         for rule, _ in handlers:
             loop = next((clause for clause in rule.query.body if isinstance(clause, nodes.Scan) and clause.collection in origins), None)
-            if loop is None or _reads_tick_number(rule):
+            if loop is None or reads_tick_number(rule):
                 return False
             if not rule.head:
                 continue
@@ -136,6 +138,6 @@ def _places_in_head(program: nodes.Program, rule: nodes.Rule, loop: nodes.Scan, 
     return tuple(head.index(value) for value in values) if all(value in head for value in values) else None
 
 
-def _reads_tick_number(rule: nodes.Rule) -> bool:
+def reads_tick_number(rule: nodes.Rule) -> bool:
     """Return whether a rule reads a value that differs in each tick. Two ticks can have the same `now`, so that doesn't count."""
     return any(isinstance(node, nodes.TickValue) and node.name in ("step", "rand") for node in expressions(rule.query))

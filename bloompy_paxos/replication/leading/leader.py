@@ -34,6 +34,7 @@ from bloompy_paxos.replication.leading.group_clock import GroupClock
 from bloompy_paxos.replication.leading.idle_timers import IdleTimers
 from bloompy_paxos.replication.leading.inputs import DELETE_KEY, MESSAGE, QUESTION, Arrival, Input, Part
 from bloompy_paxos.replication.leading.results import Answer, Failure, Results, Ticked
+from bloompy_paxos.replication.leading.shared_ticks import SharedTicks
 from bloompy_paxos.replication.leading.ticks import InputTicks, text_of
 from bloompy_paxos.replication.state.catalog import CALLS, Catalog
 from bloompy_paxos.replication.state.committed import CommittedState
@@ -106,6 +107,7 @@ class Leader(InputTicks):
         self._tables = state.tables
         self._run_on_machine = run_tick
         self._observer = observer
+        self._shared_ticks = SharedTicks(type(membership.program), self.machine)
         self._idle_timers = IdleTimers(self.machine)
         self._quiet_until = -math.inf  # no timer needs an entry before this time
         self._table_codecs: dict[str, OwnTable] = {}
@@ -189,6 +191,7 @@ class Leader(InputTicks):
 
     def _begin(self, now: float) -> None:
         self._quiet_until = -math.inf
+        self._shared_ticks.begin_entry()
         if not self.has_started:
             self._take_over(now)
         elif self._state.progress.ticks.pending:
@@ -416,6 +419,11 @@ class Leader(InputTicks):
         self._proposal.effects.notices.append(Failed(rows, type(error).__module__, type(error).__qualname__, text_of(error)))
 
     # -- ticks
+
+    def _with_messages(self, events: dict[str, list[PlainRow]]) -> dict[str, list[PlainRow]]:
+        if not events and (count := self._shared_ticks.next_count(self.mailbox)) > 1:
+            return self.mailbox.take(min(count, self.tick_rows))
+        return super()._with_messages(events)
 
     def _run_tick(self, batch: TickBatch) -> Tick:
         self._tables.prepare_tick(batch)
