@@ -1,6 +1,7 @@
 """Compares the CPU time of a burst of requests with that of the previous release: `python -m benchmarks.request_bursts`.
 
 Each measurement is this script in a process of its own, with the arguments CASE and BATCH. It uses only the names of that release.
+With the argument `tcp`, it compares only the batched echoes of `benchmarks/requests.py`, which run on real nodes.
 """
 
 import os
@@ -45,6 +46,8 @@ REQUESTS = {"echo": 50_000, "bank": 4_000, "replicated bank": 2_000}
 BATCHES = ("message", "all")
 FRAME_ROWS = 200
 ROUNDS = 5
+TCP_REQUESTS = 200_000
+"""These end before a recorder would find its node too busy and leave out rows, so the figure includes the whole cost of recording."""
 
 
 def burst_s(case: str, batch: str) -> float:
@@ -66,22 +69,27 @@ def burst_s(case: str, batch: str) -> float:
     return took_s
 
 
-def _measure(sources: Path, case: str, batch: str) -> float:
-    command = [sys.executable, "-P", "-Wignore", __file__, case, batch]
+def _measure(sources: Path, arguments: list[str]) -> float:
+    command = [sys.executable, "-P", "-Wignore", *arguments]
     return float(subprocess.check_output(command, env=os.environ | {"PYTHONPATH": str(sources)}))
 
 
-def compare() -> None:
+def compare(only_tcp: bool = False) -> None:
     """Print the time of each case with each `__batch__`, divided by that in the previous release."""
+    scripts = {"batched echoes over TCP": [str(Path(__file__).with_name("requests.py")), "cpu", str(TCP_REQUESTS)]}
+    if not only_tcp:
+        scripts |= {f"{case}, {batch!r}": [__file__, case, batch] for case, batch in product(REQUESTS, BATCHES)}
     with earlier_sources() as earlier:
-        for case, batch in product(REQUESTS, BATCHES):
-            rounds = [[_measure(sources, case, batch) for sources in (Path(__file__).parents[1], earlier)] for _ in range(ROUNDS)]
+        for name, arguments in scripts.items():
+            rounds = [[_measure(sources, arguments) for sources in (Path(__file__).parents[1], earlier)] for _ in range(ROUNDS)]
             today_s, earlier_s = map(min, zip(*rounds, strict=True))
-            print(f"{case}, {batch!r}: {today_s / earlier_s:.2f} times {PREVIOUS_VERSION}")
+            print(f"{name}: {today_s / earlier_s:.2f} times {PREVIOUS_VERSION}")
 
 
 if __name__ == "__main__":
-    if sys.argv[1:]:
+    if sys.argv[1:] == ["tcp"]:
+        compare(only_tcp=True)
+    elif sys.argv[1:]:
         print(burst_s(*sys.argv[1:]))
     else:
         compare()

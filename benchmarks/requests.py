@@ -7,7 +7,7 @@ import asyncio
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 import msgspec
@@ -17,9 +17,11 @@ from benchmarks.measure import WrongResult, command, in_turns
 from bloompy import Bloom, Node, channel, interface, row, rule, table
 from bloompy.runtime.transports.connections.stream_framing import limit_reads
 
-PAYLOAD = "x" * 100
 WINDOW = 1000
 """Rows staged at once by the pipelining client."""
+PAYLOADS = [f"{number:0100}" for number in range(WINDOW)]
+"""No two rows of a batch have the same payload, because the recorder would write that only once."""
+PAYLOAD = PAYLOADS[0]
 
 
 class Protocol(Bloom):
@@ -106,7 +108,7 @@ async def bloompy_one_at_a_time(address: str, requests: int) -> float:
         return time.perf_counter() - start
 
 
-async def bloompy_pipelined(address: str, requests: int) -> float:
+async def bloompy_pipelined(address: str, requests: int, clock: Callable[[], float] = time.perf_counter) -> float:
     program = Client()
     async with Node(program, listen="127.0.0.1:0"):
         program.server.insert((address,))
@@ -121,19 +123,26 @@ async def bloompy_pipelined(address: str, requests: int) -> float:
 
         program.response.on_insert(note)
         await asyncio.sleep(0.2)  # let the address be known and the connection settle before the clock starts
-        start = time.perf_counter()
+        start = clock()
         for first in range(0, requests, WINDOW):
-            program.todo.insert(*((number, PAYLOAD) for number in range(first, first + WINDOW)))
+            program.todo.insert(*enumerate(PAYLOADS, first))
             while len(answered) < first - WINDOW:
                 progress.clear()
                 await asyncio.wait_for(progress.wait(), 30)
         while len(answered) < requests:
             progress.clear()
             await asyncio.wait_for(progress.wait(), 30)
-        took = time.perf_counter() - start
+        took = clock() - start
         if answered != set(range(requests)):
             raise WrongResult("other requests were answered than were made")
         return took
+
+
+async def pipelined_cpu_s(requests: int) -> float:
+    """Return the CPU time that both ends need for requests in batches. They share this process, but still talk over TCP."""
+    async with Node(Server(), listen="127.0.0.1:0") as server:
+        await bloompy_pipelined(server.address, 20 * WINDOW)
+        return await bloompy_pipelined(server.address, requests, time.process_time)
 
 
 async def by_hand(address: str, requests: int, window: int) -> float:
@@ -141,7 +150,7 @@ async def by_hand(address: str, requests: int, window: int) -> float:
     host, _, port = address.rpartition(":")
     reader, writer = await asyncio.open_connection(host, int(port))
     limit_reads(writer.transport)
-    frames = [encode([(number, PAYLOAD) for number in range(first, first + window)]) for first in range(0, requests, window)]
+    frames = [encode([*enumerate(PAYLOADS[:window], first)]) for first in range(0, requests, window)]
 
     async def write() -> None:
         for frame in frames:
@@ -182,5 +191,7 @@ if __name__ == "__main__":
     servers = {"bloompy": serve_bloompy, "by_hand": serve_by_hand}
     if sys.argv[1:] and sys.argv[1] in servers:
         asyncio.run(servers[sys.argv[1]]())
+    elif sys.argv[1:2] == ["cpu"]:
+        print(asyncio.run(pipelined_cpu_s(int(sys.argv[2]))))
     else:
         command(__doc__, figures)
