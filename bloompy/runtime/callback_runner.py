@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from contextlib import suppress
 from types import CoroutineType
 from typing import Any
@@ -67,6 +67,19 @@ class CallbackRunner:
                 return
         self._call(callback, row)
 
+    def run_batch(self, callbacks: list[Callable[[Any], object]], rows: Iterable[Any]) -> None:
+        """Do what `run` does for each row and each callback. In the node's own loop, this saves two calls for each."""
+        runs_here = self._held is None and self._loop is None
+        for row in rows:
+            for callback in (*callbacks,):  # A callback may add another, which gets only the later rows.
+                try:
+                    result = callback(row) if runs_here else self.run(callback, row)  # type: ignore[func-returns-value]
+                except BaseException as error:  # as in `_call`
+                    self._report(error)
+                else:
+                    if result is not None and isinstance(result, CoroutineType):
+                        self._start_task(result)
+
     def _call(self, callback: Callable[[Any], object], row: Any) -> None:
         try:
             result = callback(row)
@@ -74,9 +87,12 @@ class CallbackRunner:
             self._report(error)
             return
         if isinstance(result, CoroutineType):
-            task = asyncio.get_running_loop().create_task(self._await(result))
-            self._tasks.add(task)
-            task.add_done_callback(self._tasks.discard)
+            self._start_task(result)
+
+    def _start_task(self, coroutine: Coroutine[Any, Any, Any]) -> None:
+        task = asyncio.get_running_loop().create_task(self._await(coroutine))
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
 
     async def _await(self, coroutine: Coroutine[Any, Any, Any]) -> None:
         try:

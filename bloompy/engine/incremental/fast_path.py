@@ -160,7 +160,7 @@ class FastPath:
                     # The collection gets rows both from `<+` and from outside. Only the general path combines the two.
                     raise SlowPathNeeded
                 else:
-                    inputs[variables[name]] = rows_by_key(self._relations[name], rows)
+                    inputs[variables[name]] = rows_by_key(self._relations[name], rows, runner)
             if self._needs_tick_row:
                 inputs[variables[TICK]] = {batch.step: (batch.step,)}
             causes = 0  # The tick function uses this bit mask to skip the rules for all other inputs.

@@ -32,6 +32,7 @@ def row_changes(
     relations: Mapping[str, Relation],
     positions: Mapping[str, int],
     collections: Collection[str] | None = None,
+    needs_deleted: bool = True,
 ) -> RowChanges:
     """Return the rows that a tick has inserted, and the rows that it has deleted, each by collection.
 
@@ -43,6 +44,7 @@ def row_changes(
         relations: all relations, by name.
         positions: for each relation that is a collection, its position in the program. All other relations are internal.
         collections: the names of the wanted collections, or None for all.
+        needs_deleted: if False, the deleted rows may be incomplete, which saves comparing this tick's transient rows with the last one's.
     """
     # Callbacks and cluster invariants ask after each tick, but most ticks touch none of their collections.
     if collections is not None and current_rows.keys().isdisjoint(collections) and previous_rows.keys().isdisjoint(collections):
@@ -74,7 +76,7 @@ def row_changes(
     old_rows_by_name = {relation.name: rows for relation, rows in emptied if rows is not None} if emptied else {}
     old_rows_by_name.update(previous_rows)
     for name, old_rows in old_rows_by_name.items():
-        if name in wanted:
+        if needs_deleted and name in wanted:
             new_rows, _ = changes.get(name, ((), ()))
             rows_now = transient_rows.get(name) or dict(zip(map(relations[name].key, new_rows), new_rows, strict=True))
             changes[name] = new_rows, [row for key, row in old_rows.items() if rows_now.get(key) != row]

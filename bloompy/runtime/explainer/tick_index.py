@@ -19,10 +19,10 @@ from bloompy.engine.rows.table_change_applier import Moved
 from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.errors import UsageError
 from bloompy.runtime.recording.block_format import RecordingBlock
-from bloompy.runtime.recording.event_tuple_format import CHANGES, EVENTS, MOVED, NOW, RAND, START, STEP, TAG, TICK, Note, changes_from_plain
+from bloompy.runtime.recording.event_tuple_format import MOVED, START, STEP, TAG, TICK, Note, batch_of
 from bloompy.runtime.recording.reader import RecordingFile
 from bloompy.runtime.recording.records import FrameRecord
-from bloompy.runtime.recording.values import loads
+from bloompy.runtime.recording.values import BATCH_KIND, loads
 from bloompy.runtime.recording.window_builder import WindowBuilder
 from bloompy.schema import PlainRow, Schema
 
@@ -101,8 +101,7 @@ class TickIndex:
 
     def batch(self, step: int) -> TickBatch:
         """Return the input of a tick."""
-        note = self.note(step)
-        return TickBatch(step, note[NOW], note[RAND], changes_from_plain(note[CHANGES]), note[EVENTS])
+        return batch_of(self.note(step))
 
     def time(self, step: int) -> float:
         """Return the time of day at which a tick began."""
@@ -181,7 +180,8 @@ class TickIndex:
         if name not in data:
             blocks_without_name.add(block.at)
             return False
-        return all(value in data for value in values)
+        # A batch frame encodes its values differently, so a block with one may have any of them.
+        return all(value in data for value in values) or _pickled(BATCH_KIND) in data
 
     # -- Decoding blocks
 

@@ -13,7 +13,9 @@ from enum import IntEnum
 from typing import BinaryIO, NamedTuple
 from zlib import crc32
 
-MAGIC = b"bloompy recording 1\n"
+MAGIC = b"bloompy recording 2\n"
+READABLE_MAGICS = (b"bloompy recording 1\n", MAGIC)
+"""Version 1 differs only in that its notes hold no batch frames."""
 
 _HEAD = struct.Struct("<BIIqdd")
 """The head of a block: `kind`, `size`, `check`, `step`, `since` and `until`, as in `RecordingBlock`."""

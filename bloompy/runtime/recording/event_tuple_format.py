@@ -31,7 +31,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from bloompy.engine.rows.staged_changes import StagedChanges
-from bloompy.engine.rows.tick_types import Expiry, KeyChange
+from bloompy.engine.rows.tick_types import Expiry, KeyChange, TickBatch
 from bloompy.schema import Key
 
 # The tags. Their numbers are stored in files.
@@ -67,6 +67,12 @@ def without_rows(note: Note) -> Note:
         tag, time, peer, number, messages = note
         return tag, time, peer, number, [(channel, []) for channel, _ in messages]
     return note
+
+
+def batch_of(note: Note) -> TickBatch:
+    """Return the input of a `TICK` or `FAILED` note that has been read from a file, and has rows."""
+    events = {name: tuple(rows) for name, rows in note[EVENTS].items()}  # A `RowBatch` comes back as a list.
+    return TickBatch(note[STEP], note[NOW], note[RAND], changes_from_plain(note[CHANGES]), events)
 
 
 def plain_changes(changes: Changes) -> dict[str, Any]:

@@ -20,7 +20,7 @@ from attrs import Factory, define, field
 
 from bloompy.base.os_compat import portable_os
 from bloompy.errors import UsageError, WireError
-from bloompy.runtime.recording.block_format import MAGIC, BlockKind, RecordingBlock, read_blocks
+from bloompy.runtime.recording.block_format import MAGIC, READABLE_MAGICS, BlockKind, RecordingBlock, read_blocks
 from bloompy.runtime.recording.event_tuple_format import STEP, TAG, TICK
 from bloompy.runtime.recording.file_ring import files_of
 from bloompy.runtime.recording.header import RecordingHeader
@@ -60,9 +60,9 @@ class RecordingFile:
         with path.open("rb") as file:
             line = file.read(len(MAGIC))
             # `MAGIC[:-2]` is the first line without its version number and its newline.
-            if line != MAGIC and line.startswith(MAGIC[:-2]) and line.endswith(b"\n"):
+            if line not in READABLE_MAGICS and line.startswith(MAGIC[:-2]) and line.endswith(b"\n"):
                 raise UsageError(f"{path} was recorded by a later version of bloompy", hint="read it with that version")
-            first = next(read_blocks(file, len(MAGIC)), None) if line == MAGIC else None
+            first = next(read_blocks(file, len(MAGIC)), None) if line in READABLE_MAGICS else None
             content = first and first.content(file)
         return cls(path, RecordingHeader.from_plain(loads(content)), first.end) if first and content else None
 

@@ -149,7 +149,7 @@ class Redactor:
             return tag, step, start, end, _without_text(error), now, rand, self._redact_collections(events), self._redact_changes(changes)
         if tag == FRAME_RECEIVED:
             _, time, peer, number, messages = note
-            messages = [(channel, list(self.rows(channel, rows))) for channel, rows in messages]
+            messages = [(channel, self._redact_rows(channel, rows)) for channel, rows in messages]
             channels = [channel for channel, _ in messages]
             return tag, time, peer, self._redact_frame_number(number, channels), messages
         if tag == FRAME_SENT:
@@ -166,7 +166,12 @@ class Redactor:
         """Redact `{collection: rows}`. A list of rows stays a list, and a tuple stays a tuple."""
         if not rows_by_collection or self._public.issuperset(rows_by_collection):
             return rows_by_collection
-        return {name: type(rows)(self.rows(name, rows)) for name, rows in rows_by_collection.items()}
+        return {name: self._redact_rows(name, rows) for name, rows in rows_by_collection.items()}
+
+    def _redact_rows(self, collection: str, rows: Any) -> Any:
+        """Redact a list or tuple of rows. A `RowBatch` with private values becomes a plain list, because its frames would reveal them."""
+        redacted = self.rows(collection, rows)
+        return redacted if redacted is rows or type(rows) is tuple else list(redacted)
 
     def _redact_moved(self, table: str, moved: Mapping[Key, PlainRow | None]) -> Any:
         """Redact the keys and rows of one table in the field `moved`. A deleted key still maps to None."""

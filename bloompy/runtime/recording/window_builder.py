@@ -31,7 +31,7 @@ from bloompy.runtime.recording.event_tuple_format import (
     TIMES_ONLY_LENGTH,
     WAIT,
     Note,
-    changes_from_plain,
+    batch_of,
 )
 from bloompy.runtime.recording.header import RecordingHeader
 from bloompy.runtime.recording.records import FailedTickRecord, FrameRecord, TickRecord, WaitRecord
@@ -154,8 +154,7 @@ class WindowBuilder:
         step, start = note[1:3]
         if len(note) == TIMES_ONLY_LENGTH:
             return TickBatch(step, start + self._header.offset_s)
-        now, rand, events, changes = note[5:9]
-        return TickBatch(step, now, rand, changes_from_plain(changes), events)
+        return batch_of(note)
 
     def _tick_record(self, note: Note) -> TickRecord:
         """Convert a `TICK` note to a record. Also apply the tick to the tables, and match it with frames."""

@@ -8,6 +8,7 @@ from typing import Any, Protocol
 from bloompy.base.row_sizes import text_bytes
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.engine.coroutine_callbacks import run_callback
+from bloompy.engine.listeners import RunBatch
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow, Tick
 from bloompy.runtime.calls.outbox import Outbox
@@ -47,6 +48,7 @@ class TickResults:
             rows are sent.
         follower: code that follows the ticks, or None.
         run_callback: gets an `on_insert` callback and a row, and makes the call.
+        run_batch: does the same for many rows, or is None.
     """
 
     def __init__(
@@ -70,6 +72,7 @@ class TickResults:
         self.replies: dict[str, Callable[[list[PlainRow], int], None]] = {}
         self.follower: TickFollower | None = None
         self.run_callback: Callable[[Callable[[Any], object], Any], None] = run_callback
+        self.run_batch: RunBatch | None = None
         self._first_weighed_step = -1  # tells `is_full` whether its earlier sums are about the same `ticks`
         self._weighed_count = 0
         self._weighed_bytes = 0
@@ -145,7 +148,7 @@ class TickResults:
     def run_callbacks(self, tick: Tick) -> None:
         """Call the `on_insert` callbacks for the new rows of a tick, and log the first error."""
         try:
-            self._listeners.notify(tick, self.run_callback)
+            self._listeners.notify(tick, self.run_callback, self.run_batch)
         except Exception as error:  # A user's callback may raise anything, and must not end the node.
             self._counters.note_callback_error(error)
 

@@ -5,6 +5,7 @@ A frame is a block of bytes that one node sends to another as a unit. Where to b
 - `frame_codec.py` turns rows into frames and back. It builds on `row_codec.py` and `value_codec.py`, which stores use too.
 - `classes/` encodes the instances of the user's classes. `message_checks.py` tries that before a tick commits.
 - `round_trips.py` lets a model use the codec, and `value_forms.py` tells apart the equal values that go into it and come out.
+- `batching_codec.py` sends many rows of one channel as columns, if the peer's greeting allows it.
 - `column_names.py` adds column names to a frame, so that sender and receiver may declare their columns in different orders.
 - `decode_limits.py` rejects frames that would be too expensive to decode.
 - `tcp.py`, `udp.py` and `memory.py` are the three transports.

@@ -23,6 +23,7 @@ from bloompy.errors.private_values import summarized
 from bloompy.language.ir.program import Program
 from bloompy.runtime.groups.routing_channels import ROUTING_CHANNELS
 from bloompy.runtime.interfaces import Letters, Refuse, Unsendable
+from bloompy.runtime.interfaces.msgpack_headers import array_length
 from bloompy.runtime.transports import column_names
 from bloompy.runtime.transports.column_names import BETWEEN_CHANNELS, CHECKSUM, MALFORMED, NAMES, PAIRS
 from bloompy.runtime.transports.decode_limits import (
@@ -35,6 +36,7 @@ from bloompy.runtime.transports.decode_limits import (
 from bloompy.runtime.transports.row_codec import UNSENDABLE, RowCodec
 from bloompy.runtime.transports.value_codec import ENCODER
 from bloompy.schema import PlainRow, Schema
+from bloompy.schema.annotations import members
 from bloompy.schema.column_matching import SHOWN_CHARACTERS, both_declarations, column_order, keeps_positions, marked_names, shown_names
 
 _FRAME_OVERHEAD_PARTS = 8
@@ -140,7 +142,7 @@ class FrameCodec:
         try:
             for channel, rows in letters.items():
                 row_count += len(rows)
-                if row_count > self._few_rows and (row_count > min(_MANY_ROWS, self._max_rows) or _clearly_exceed(rows, frame_bytes)):
+                if row_count > self._few_rows and (row_count > min(_MANY_ROWS, self._max_rows) or clearly_exceed(rows, frame_bytes)):
                     return None
                 pairs.append((channel, self._codecs[channel].packed(rows)))
             frame = self._frame(pairs)
@@ -159,7 +161,7 @@ class FrameCodec:
         if len(rows) > 1:  # a single row may also use the space for the names; `_frame_of_one` then sends a checksum instead
             room -= self._names_bytes(channel)
         error: WireError | None = None
-        if len(rows) <= self._max_rows and not _clearly_exceed(rows, room):
+        if len(rows) <= self._max_rows and not clearly_exceed(rows, room):
             codec = self._codecs[channel]
             try:
                 fast_body = codec.encode_fast(rows)
@@ -168,7 +170,7 @@ class FrameCodec:
                 error = caught
             else:
                 too_many_parts = has_too_many_parts(body, MAX_PARTS - _FRAME_OVERHEAD_PARTS)
-                if len(body) <= room and not too_many_parts and not _would_be_refused(codec.schema, rows, is_fast=fast_body is not None):
+                if len(body) <= room and not too_many_parts and not would_be_refused(codec.schema, rows, is_fast=fast_body is not None):
                     yield body
                     return
         if len(rows) == 1:
@@ -207,14 +209,13 @@ class FrameCodec:
             is_usual = len(pairs) == 2 and pairs[1] == self._own_names.get(pairs[0][0]) and len(frame) <= self._max_rows
             texts = [] if is_usual else column_names.pop_texts(pairs)
         except (WireError, *MALFORMED) as error:
-            refuse("malformed", WireError(f"malformed frame: {_message_of(error)}"))
-            return []
+            return self._decoded_other(frame, error, refuse)
         if is_usual:
             channel, body = pairs[0]
             rows = self._fitting_rows(channel, body, self._names[channel], refuse)
             return [(channel, rows)] if rows and (len(rows) <= _MANY_ROWS or self._has_good_keys(channel, rows, frame, refuse)) else []
         # Each row takes at least a byte, so a short frame needs no counting.
-        if len(frame) > self._max_rows and sum(_array_length(body) for _, body in pairs) > self._max_rows:
+        if len(frame) > self._max_rows and sum(array_length(body) for _, body in pairs) > self._max_rows:
             refuse("oversized", WireError(f"a frame of more than {self._max_rows:,} rows"))
             return []
         rows_by_channel: dict[str, list[PlainRow]] = {}
@@ -229,6 +230,11 @@ class FrameCodec:
             if rows and (len(rows) <= _MANY_ROWS or self._has_good_keys(channel, rows, frame, refuse))
         ]
 
+    def _decoded_other(self, frame: bytes, error: Exception, refuse: Refuse) -> list[tuple[str, list[PlainRow]]]:
+        """Handle a frame that is not a list of pairs with names, as `error` says. A subclass may know further forms."""
+        refuse("malformed", WireError(f"malformed frame: {_message_of(error)}"))
+        return []
+
     def _fitting_rows(self, channel: str, body: msgspec.Raw, text: str, refuse: Refuse) -> list[PlainRow]:
         """Decode one body, and return its valid rows in this program's column order. `text` has the sender's column names, or is ""."""
         codec = self._codecs[channel]
@@ -238,7 +244,7 @@ class FrameCodec:
             except WireError as error:
                 mismatch = WireError(f"channel {channel!r}: {error.message}", hint=error.hint)
                 # Report the error once for each row, because the node's counters count rejected rows.
-                for _ in range(max(1, _array_length(body))):
+                for _ in range(max(1, array_length(body))):
                     refuse("unfit", mismatch)
                 return []
         return codec.decode(body, lambda error: refuse("unfit", _unfit(codec, text, error)))
@@ -285,7 +291,7 @@ def reordered_body(body: msgspec.Raw, order: tuple[int, ...]) -> msgspec.Raw:
     except msgspec.ValidationError:
         return body
     for index, row in enumerate(rows):
-        if _array_length(row) == len(order):
+        if array_length(row) == len(order):
             values = _ITEMS.decode(row)
             rows[index] = [values[position] for position in order]
     return msgspec.Raw(ENCODER.encode(rows))
@@ -321,6 +327,8 @@ def _message_of(error: Exception) -> str:
 
 def _check_rows(schema: Schema, rows: list[PlainRow], *, may_have_large_numbers: bool) -> None:
     """Raise WireError if hash collisions would make it too slow to put these rows into a table or an index."""
+    if not may_have_large_numbers and _cannot_collide(schema):
+        return
     # Usually all hashes differ. Finding that out without a list of the keys is faster.
     all_hashes_differ = len(set(map(hash, map(schema.key_of, rows)))) == len(rows)
     if not all_hashes_differ and has_repeated_hashes(keys := list(map(schema.key_of, rows))):
@@ -332,7 +340,17 @@ def _check_rows(schema: Schema, rows: list[PlainRow], *, may_have_large_numbers:
             check_hashes(numbers, "numbers in a column")
 
 
-def _clearly_exceed(rows: Sequence[PlainRow], size_bytes: int) -> bool:
+def _cannot_collide(schema: Schema) -> bool:
+    """Return whether the types of the columns rule out a hash flood, provided that no integer has more than 64 bits.
+
+    Nobody can predict the hash of a text, and only about a dozen such integers share a hash. But with two columns of numbers, a peer
+    could choose each second number so that all rows have the same hash.
+    """
+    other_types = [types for column in schema.columns if (types := {*members(column.type)} - {str, bytes, type(None)})]
+    return other_types in ([], [{int}])
+
+
+def clearly_exceed(rows: Sequence[PlainRow], size_bytes: int) -> bool:
     """Return True if the texts of several rows alone are larger than this. False proves nothing.
 
     For example, 250 replies may share one value of 1 MB, and encoding them together would make 250 copies just to learn their size.
@@ -341,7 +359,7 @@ def _clearly_exceed(rows: Sequence[PlainRow], size_bytes: int) -> bool:
     return len(rows) > 1 and len(rows) * text_bytes(rows[len(rows) // 2]) > size_bytes and sum(map(text_bytes, rows)) > size_bytes
 
 
-def _would_be_refused(schema: Schema, rows: list[PlainRow], *, is_fast: bool) -> bool:
+def would_be_refused(schema: Schema, rows: list[PlainRow], *, is_fast: bool) -> bool:
     """Return whether a receiver would take these rows in one frame for a hash flood. `is_fast` says that the fast path encoded them."""
     if len(rows) <= _MANY_ROWS:
         return False
@@ -368,15 +386,3 @@ def _large_numbers(rows: list[PlainRow]) -> Iterator[list[int]]:
             # collisions that we want to detect.
             by_text = {str(value): value for value in column if type(value) is int and value.bit_length() > 64}
             yield [*by_text.values()]
-
-
-def _array_length(body: msgspec.Raw) -> int:
-    """Return the length of an encoded MessagePack array from its header, without decoding it. Return 0 if it is not an array."""
-    head = bytes(memoryview(body)[:5])
-    if head[0] & 0xF0 == 0x90:  # fixarray
-        return head[0] & 0x0F
-    if head[0] == 0xDC:  # array 16
-        return int.from_bytes(head[1:3], "big")
-    if head[0] == 0xDD:  # array 32
-        return int.from_bytes(head[1:5], "big")
-    return 0

@@ -70,7 +70,7 @@ class RowCodec:
         self._class_columns: dict[int, ClassColumnCodec] = {}  # by position
         for position, column in enumerate(schema.columns):
             # The schema does not check that a lattice has the `values` that it declares, so such a column cannot be exact.
-            if (schema.has_class_columns and has_classes(column)) or (is_lattice(column.type) and _is_exact(type_of_values(column.type))):
+            if (schema.has_class_columns and has_classes(column)) or (is_lattice(column.type) and is_exact(type_of_values(column.type))):
                 from bloompy.runtime.transports.classes import column_codec  # imported late, because most programs do not need it
 
                 self._class_columns[position] = column_codec.ClassColumnCodec(name, column, position, guarded, is_committed)
@@ -294,10 +294,10 @@ def _shared_decoders_for(columns: _ColumnTypes) -> _Decoders:
 def _decoders_for(columns: _ColumnTypes, untagged_types: Mapping[int, Any]) -> _Decoders:
     """Build the decoders for a schema. `untagged_types` has the `untagged_type` of each class column, by position."""
     value_types = [type_of_values(declared) for declared, _ in columns]
-    types = tuple(untagged_types.get(i, value_type if _is_exact(value_type) else Any) for i, value_type in enumerate(value_types))
+    types = tuple(untagged_types.get(i, value_type if is_exact(value_type) else Any) for i, value_type in enumerate(value_types))
     # msgspec misses only two kinds of invalid value: NaN in a key, and unhashable values.
     # Neither can occur in an exact column, except that a float column in the key can hold NaN.
-    unchecked = [(declared, is_key) for declared, is_key in columns if not _is_exact(declared) or (is_key and float in members(declared))]
+    unchecked = [(declared, is_key) for declared, is_key in columns if not is_exact(declared) or (is_key and float in members(declared))]
     return _Decoders(
         types=types,
         typed=Decoder(list[tuple[types]]),  # type: ignore[valid-type]  # The type is built at run time.
@@ -321,7 +321,7 @@ def _plain_decoder(columns: _ColumnTypes, wire_types: Sequence[Any]) -> Decoder[
     return Decoder(list[tuple[tuple(types)]])  # type: ignore[misc]  # The type is built at run time.
 
 
-def _is_exact(annotation: Any) -> bool:
+def is_exact(annotation: Any) -> bool:
     """Return whether an annotation is a single built-in scalar type, with or without None."""
     non_none = [member for member in members(annotation) if member is not type(None)]
     return len(non_none) <= 1 and all(member in SCALARS for member in non_none)

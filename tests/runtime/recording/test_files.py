@@ -236,7 +236,7 @@ def test_a_full_disk_ends_only_the_recording(tmp_path: Path, monkeypatch: pytest
 
 
 def test_a_later_format_is_not_misread(tmp_path: Path) -> None:
-    (tmp_path / "00000001.rec").write_bytes(b"bloompy recording 2\n")
+    (tmp_path / "00000001.rec").write_bytes(b"bloompy recording 3\n")
     with pytest.raises(UsageError, match="later version"):
         RecordingReader(tmp_path).windows()
 

@@ -33,7 +33,7 @@ async def test_peers_know_each_others_greeting():
         server.transport.greeting = Greeting(features=("lamps",))
         server.transport.on_greeting = heard.__setitem__
         await put(client, server)
-        assert heard == {client.address: Greeting(version())}
+        assert heard == {client.address: Greeting(version(), takes_batches=True)}
         assert client.transport.greeting_of(server.address).features == ("lamps",)
         assert await greetings_at([server.address], SECRET) == {server.address: server.transport.greeting}
         assert await greetings_at([server.address], OTHER_SECRET) == {}

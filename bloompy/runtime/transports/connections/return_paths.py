@@ -52,6 +52,10 @@ class Invitation(NamedTuple):
 class WayBack(Protocol):
     """A connection that a peer has opened, and on which it reads."""
 
+    @property
+    def takes_batches(self) -> bool:
+        """Whether the peer reads batch frames."""
+
     def send_back(self, number: int, frame: bytes) -> None:
         """Send a frame to the peer."""
 
