@@ -35,7 +35,7 @@ class GroupCommit(NamedTuple):
     takeable: frozenset[tuple[Hashable, int]] = frozenset()
 
     def may_take(self, messages: Iterable[ModelMessage]) -> bool:
-        """Return whether a further tick of the group can take these different messages."""
+        """Return whether a further tick of the group can take these messages, of which some may be equal."""
         return not self.heard or _counted(messages) <= Counter(dict(self.takeable))
 
     def after(

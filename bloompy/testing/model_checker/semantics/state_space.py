@@ -18,7 +18,7 @@ from itertools import combinations
 from attrs import evolve
 
 from bloompy.errors import UsageError
-from bloompy.testing.model_checker.description.message_numbering import MessageTable, Undeliverable
+from bloompy.testing.model_checker.description.message_numbering import MessageTable, ModelMessage, Undeliverable
 from bloompy.testing.model_checker.description.model import BATCH, NO_GROUP_COMMIT, ModelDescription
 from bloompy.testing.model_checker.description.network_models import BitmaskNetwork, MergingBagNetwork, Net, NetworkModel, network_of
 from bloompy.testing.model_checker.description.properties import LIVENESS_KINDS
@@ -319,7 +319,7 @@ class StateSpace:
         if local.program_state.needs_follow_up:
             intakes = [intake for intake in intakes if not (intake.stimuli and all(automaton.can_wait(local, no) for no in intake.stimuli))]
         if local.group is not None:
-            intakes = [intake for intake in intakes if local.group.may_take(self.messages[no] for no in set(intake.stimuli) if no >= 0)]
+            intakes = [intake for intake in intakes if local.group.may_take(self._needed_messages(intake))]
         if intakes and choose is not None:
             intakes = choose(intakes)
         if intakes and self.model.batch > 1:
@@ -490,6 +490,13 @@ class StateSpace:
                 if begins_group or local.group is not None:
                     step = evolve(action, kind="withhold"), spent.with_node(node, outcome.local, net)
                     yield self._within_group(GroupCommit(), *step) if begins_group else step
+
+    def _needed_messages(self, intake: Intake) -> list[ModelMessage]:
+        """Return the messages that must be in flight for an intake, with each as often as it must. A duplicate needs only its original."""
+        needed = Counter(set(intake.stimuli))
+        if not self.network.keeps_delivered:
+            needed |= Counter(intake.stimuli) - Counter(intake.copies)
+        return [self.messages[no] for no in needed.elements() if no >= 0]
 
     def _within_group(self, group: GroupCommit, action: Action, after: State | None) -> Step:
         """Return a step of a node as a part of a group commit. `after` is the state after the step, but without the group."""
