@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from attrs import evolve, field, frozen
 
+from bloompy.sim.clock import just_after
 from bloompy.sim.schedule import TIMED_KINDS, Decision
 
 
@@ -204,6 +205,18 @@ class Draft:
 
         due_times = {number: beginning.time_s for number, beginning in self.beginnings.items()}
         return evolve(self, faults=tuple(map(exact, self.faults)), due_times={**self.due_times, **due_times})
+
+    def waiting_after(self, operation: int) -> Draft | None:
+        """Return a pinned draft without an operation, in which the next one of its source begins a moment later. None if there is no next.
+
+        If that one began when its predecessor ended, it came after the other events of that moment. Pinned to the moment, it comes first.
+        """
+        source = self.sources.get(operation)
+        following = min((number for number, other in self.sources.items() if other == source and number > operation), default=None)
+        if following not in self.beginnings:
+            return None
+        pinned = self.pinned().skipping([operation])
+        return evolve(pinned, due_times={**pinned.due_times, following: just_after(pinned.due_times[following])})
 
     def without_pauses(self) -> Draft:
         """Return a draft in which the `Clients` do not wait between operations, and the test's random integers are as low as possible."""

@@ -38,6 +38,8 @@ def leave_out_operations(attempts: Attempts) -> None:
             drafts.append(draft.absorbing(chunk[0]))
         if draft.faults and draft.beginnings.keys() - chunk:
             drafts.append(draft.pinned().skipping(chunk))
+        if len(chunk) == 1 and (waiting := draft.waiting_after(chunk[0])) is not None:
+            drafts.append(waiting)
         any(map(attempts.attempt, drafts))
 
 

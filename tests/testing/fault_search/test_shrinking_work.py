@@ -94,7 +94,7 @@ def test_bisection_keeps_the_operations_that_waited_in_place_and_drops_the_fault
     assert operations <= 8
 
 
-@pytest.mark.campaign(size=2)
+@pytest.mark.campaign(size=2, regressions=[413796547])
 def test_generated_operations_shrink_to_a_write_and_a_read(seeds):
     test = register([lambda n: ("write", n), ("read", None)], ("ann", "bob", "cy"), times=None)
     for seed in seeds:
