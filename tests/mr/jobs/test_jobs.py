@@ -17,7 +17,7 @@ import pytest
 from attrs import evolve
 
 from bloompy_mr import Job, alive, input_file
-from bloompy_mr.client import _log_text_after
+from bloompy_mr.client import log_text_after
 from bloompy_mr.data import sorted_run_format
 from bloompy_mr.data.map_output_files import Index
 from bloompy_mr.errors import DataError, InputError, JobError, OutputFailed, SignatureRefused
@@ -359,14 +359,14 @@ def test_of_a_long_log_the_end_is_kept(tmp_path: Path) -> None:
         logs.begin((1, 2, 0), running)
         for number in range(12):
             file.write(f"begin {number}\n".encode() + b"line\n" * (KEPT_BYTES // 10))
-            text, said = _log_text_after(said, logs.read((1, 2, 0)))
+            text, said = log_text_after(said, logs.read((1, 2, 0)))
             followed.append(text.splitlines()[0])
             logs.bound()
             assert running.stat().st_size <= MOST_BYTES
         logs.end((1, 2, 0))
         assert running.stat().st_size == 0
     assert followed == [f"begin {number}" for number in range(12)]
-    text, end = _log_text_after(0, logs.read((1, 2, 0)))
+    text, end = log_text_after(0, logs.read((1, 2, 0)))
     assert end == said
     assert re.match(r"(?s)\(\d+ bytes omitted\)\n(?!.*begin 1\n).*begin 11\n", text)
     assert abs(len(text) - KEPT_BYTES) < 100
@@ -387,6 +387,6 @@ def test_a_log_is_whole_for_whom_reads_it_as_its_attempt_ends(tmp_path: Path, mo
         return place(key)
 
     monkeypatch.setattr(logs, "_stored_path", kept)
-    assert _log_text_after(0, logs.read(key)) == ("said\n", 5)
+    assert log_text_after(0, logs.read(key)) == ("said\n", 5)
     enders[0].join()
-    assert _log_text_after(0, logs.read(key)) == ("said\n", 5)
+    assert log_text_after(0, logs.read(key)) == ("said\n", 5)

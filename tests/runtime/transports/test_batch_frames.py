@@ -68,7 +68,7 @@ def batching_codec():
         pytest.param(["me", NUMBERS, [text.encode() for text in TEXTS]], NAMES, id="bytes"),
         pytest.param(["me", "7", TEXTS], NAMES, id="one text for the numbers"),
         *(
-            pytest.param(columns, NAMES, id=f"{value!r} in {place}")
+            pytest.param(columns, NAMES, id=f"{encode(value).hex()} in {place}")
             for value in ("7", None, True, 1.5, math.nan, b"7", [1, [2]], {"a": 1}, HUGE[0], Ext(99, b""))
             for place, columns in (("key", ["me", but(NUMBERS, value), NUMBERS]), ("value", ["me", NUMBERS, but(TEXTS, value)]))
         ),
