@@ -5,6 +5,7 @@ from functools import partial
 
 import pytest
 
+from bloompy import Bloom, operation, table
 from bloompy.testing import histories
 from bloompy.testing.histories import INCONSISTENT, Model, Operation, models
 from tests.growth import history_workloads as workloads
@@ -27,11 +28,28 @@ def spoiled(history_of, function, result, **options):
     return lambda size: with_results(history_of(size), function, result, **options)
 
 
+class Cell(Bloom):
+    stored = table("-> value: int | None", default=None)
+
+    @operation
+    def write(self, value: int) -> None:
+        self.stored <+- (value,)
+
+    @operation
+    def read(self) -> int | None:
+        return self.stored.value
+
+
+def service():
+    return models.service(Cell)
+
+
 CASES = [
     case("linearizable", "register", workloads.of_register, True, models.register),
     case("linearizable", "wrong register", spoiled(workloads.of_register, "read", -1, only_last=True), False, models.register),
     # A write of unknown outcome may take effect at any later time, and only the model can tell whether a read has seen it.
     case("linearizable", "timeouts", partial(workloads.of_register, unknown=0.02), True, models.register, degree=2),
+    case("linearizable", "service", workloads.of_register, True, service),
     case("linearizable", "cas", workloads.of_register, True, models.cas_register),
     case("linearizable", "map", lambda size: of_map(size, 5, clients=4), True, models.key_value),
     case("linearizable", "more keys", lambda size: of_map(size, size // 10, clients=4), True, models.key_value),
@@ -125,7 +143,7 @@ def test_a_budget_limits_the_memory_of_large_states(checker, model):
 
 def test_values_that_the_history_already_holds_cost_no_budget():
     values = [bytes([i]) * 100_000 for i in range(200)]
-    history = workloads.in_turn(operation for value in values for operation in [(0, "write", value), (0, "read", None, value)])
+    history = workloads.in_turn(step for value in values for step in [(0, "write", value), (0, "read", None, value)])
     assert histories.linearizable(history, models.register(), configurations=1000)
 
 
