@@ -213,7 +213,7 @@ class Draft:
         """
         source = self.sources.get(operation)
         following = min((number for number, other in self.sources.items() if other == source and number > operation), default=None)
-        if following not in self.beginnings:
+        if following is None or following not in self.beginnings:
             return None
         pinned = self.pinned().skipping([operation])
         return evolve(pinned, due_times={**pinned.due_times, following: just_after(pinned.due_times[following])})
