@@ -73,6 +73,7 @@ class CallbackRunner:
         for row in rows:
             for callback in (*callbacks,):  # A callback may add another, which gets only the later rows.
                 try:
+                    # `run` itself starts the task of an asynchronous callback, so its None leaves nothing to do below.
                     result = callback(row) if runs_here else self.run(callback, row)  # type: ignore[func-returns-value]
                 except BaseException as error:  # as in `_call`
                     self._report(error)

@@ -69,7 +69,7 @@ class CallBatches:
         self._batches_by_task |= dict.fromkeys(batch.task_numbers, batch)  # A worker may ask before the JobTracker's reply is here.
         try:
             self._jobs[self._submit_job(batch.task_numbers)] = batch
-        except Exception:
+        except Exception:  # Whatever went wrong, no worker may take calls from a batch without a job.
             self._close(batch)
             raise
 

@@ -157,6 +157,7 @@ def _checked_column(column: Column, encoded: msgspec.Raw) -> Any:
 def _decoders_for(column_type: Any, is_constant: bool) -> list[Decoder[Any]]:
     """Return the decoders to try for a column. An untyped one needs two, because msgspec has no union of `str` and `bytes`."""
     value_types = [bool | int | float | text | None for text in (str, bytes)] if column_type is Any else [column_type]
+    # These types are only known at run time, which mypy can't express.
     return [Decoder(value_type if is_constant else list[value_type]) for value_type in value_types]  # type: ignore[valid-type]
 
 
